@@ -77,6 +77,8 @@ func (f *refusal) write(w http.ResponseWriter, r *http.Request, format format) {
 	case http.StatusUnauthorized:
 		w.Header().Add("WWW-Authenticate", `Basic realm="Barograph", charset="UTF-8"`)
 		w.Header().Add("WWW-Authenticate", `Bearer realm="Barograph"`)
+	case http.StatusForbidden: // As in RFC 6750. Another site tells this from the refusal of a proxy.
+		w.Header().Add("WWW-Authenticate", `Bearer realm="Barograph", error="insufficient_scope"`)
 	case http.StatusServiceUnavailable:
 		w.Header().Set("Retry-After", "5")
 	}

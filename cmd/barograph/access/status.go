@@ -42,6 +42,8 @@ type Site struct {
 	Node    string `json:"node"`
 	Region  string `json:"region"`
 	Standby bool   `json:"standby,omitempty"`
+	// Secondary is set at the one of two active sites that is not the primary.
+	Secondary bool `json:"secondary,omitempty"`
 }
 
 // Retention says how long raw samples are kept, and the downsampled tiers after them, from the finest to the coarsest.

@@ -254,7 +254,7 @@ func (c *Flags) Register(cmd *kingpin.CmdClause) {
 		PlaceHolder("DURATION").SetValue(&c.Query.Timeout)
 	cmd.Flag("query.max-samples", "Maximum number of samples that a query may hold in memory. Default: barograph.query.max_samples, or as many as fit in the memory limit of a query.").
 		PlaceHolder("N").IntVar(&c.Query.MaxSamples)
-	cmd.Flag("query.max-concurrency", "Maximum number of concurrent queries. Default: barograph.query.max_concurrency, or twice the number of cores, between 4 and 20.").
+	cmd.Flag("query.max-concurrency", "Maximum number of concurrent queries. Default: barograph.query.max_concurrency, or twice the number of cores, and at least 4.").
 		PlaceHolder("N").IntVar(&c.Query.MaxConcurrency)
 	cmd.Flag("query.lookback-delta", "How far back an instant selector looks for a sample. Default: barograph.query.lookback_delta, or 5m.").
 		PlaceHolder("DURATION").SetValue(&c.Query.LookbackDelta)

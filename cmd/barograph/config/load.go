@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -147,6 +148,15 @@ func (c *Flags) Load(scopes *access.Scopes) (*File, error) {
 
 // Jobs returns the scrape jobs, except those whose service discovery this build lacks.
 func (f *File) Jobs() []*job.Config { return f.jobs }
+
+// LongestScrapeInterval returns the longest scrape_interval of all jobs, or the global one if there are none.
+func (f *File) LongestScrapeInterval() time.Duration {
+	if len(f.jobs) == 0 {
+		return time.Duration(f.Global.ScrapeInterval)
+	}
+	longest := slices.MaxFunc(f.jobs, func(a, b *job.Config) int { return cmp.Compare(a.ScrapeInterval, b.ScrapeInterval) })
+	return time.Duration(longest.ScrapeInterval)
+}
 
 // MissingDiscovery returns the kinds of service discovery that the file uses and this build lacks.
 func (f *File) MissingDiscovery() []kinds.Missing { return f.missing }

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/prometheus/prometheus/model/labels"
+	"github.com/prometheus/prometheus/model/relabel"
 	"go.yaml.in/yaml/v3"
 )
 
@@ -18,9 +20,12 @@ func (f *File) SiteDigests() map[string]string {
 	}
 	slices.Sort(jobs)
 
-	own := &f.Barograph
+	own, global := &f.Barograph, f.Global
+	if follow := f.Follow(); follow != nil && follow.IsActive() {
+		global.ExternalLabels = f.alertLabels()
+	}
 	return map[string]string{
-		"the section global, which has the external labels": digest(f.Global),
+		"the section global, which has the external labels": digest(global),
 		"their rule files":                   f.rulesDigest(),
 		"their scrape jobs":                  digest([]any{f.ScrapeConfigs, jobs}),
 		"the section alerting":               digest(f.Alerting),
@@ -38,7 +43,16 @@ func (f *File) SiteDigests() map[string]string {
 
 // ActiveDigests is SiteDigests for the settings on which two active sites must agree, or their alerts would differ.
 func (f *File) ActiveDigests() map[string]string {
-	return map[string]string{"their external labels": digest(f.ExternalLabels().Map()), "their rule files": f.rulesDigest()}
+	return map[string]string{"the external labels of their alerts": digest(f.alertLabels()), "their rule files": f.rulesDigest()}
+}
+
+// alertLabels returns the external labels as alert_relabel_configs leaves them. The replica label of an HA pair is usually dropped.
+func (f *File) alertLabels() map[string]string {
+	b := labels.NewBuilder(f.ExternalLabels())
+	for _, c := range f.alerting.AlertRelabelConfigs {
+		relabel.ProcessBuilder(b, c) // A rule that drops the alert changes no label, and may keep other alerts.
+	}
+	return b.Labels().Map()
 }
 
 func (f *File) rulesDigest() string {

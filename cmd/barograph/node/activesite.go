@@ -22,7 +22,7 @@ import (
 
 // activeOptions returns nil unless this node belongs to one of two active sites.
 func (s *stack) activeOptions() *site.ActiveOptions {
-	if !s.isActive {
+	if !s.duties.Pairs {
 		return nil
 	}
 	var ofFile atomic.Pointer[map[string]string]
@@ -33,7 +33,7 @@ func (s *stack) activeOptions() *site.ActiveOptions {
 		MirrorRuleGroups: func(ctx context.Context, all []catalog.RuleGroup, prune bool) error {
 			return s.ruling.Load().MirrorGroups(ctx, ruleSources(all), prune)
 		},
-		Outages: s.outages, SelfJob: selfJob, LoopbackTargets: s.loopbackTargets,
+		Outages: s.outages, Refusals: s.refusals, SelfJob: selfJob, LoopbackTargets: s.loopbackTargets,
 		Digests: func() map[string]string { return s.withAlertmanagerDigest(maps.Clone(*ofFile.Load())) },
 		Series:  s.estimateSeries, Registerer: s.registry,
 	}
@@ -80,7 +80,7 @@ func (s *stack) estimateSeries() int {
 // isSecondary reports whether this node belongs to an active site that is not the primary, or does not know its role yet.
 func (n *Node) isSecondary() bool {
 	own := n.site.Load()
-	return n.isActive && (own == nil || !own.IsPrimary())
+	return n.duties.Pairs && (own == nil || !own.IsPrimary())
 }
 
 // watchDuties is watchConfig for what only a primary does. f is also called when an active site changes its role.
@@ -88,7 +88,7 @@ func (n *Node) watchDuties(f func(*config.File)) {
 	n.watchConfig(f)
 	n.reload.Lock()
 	defer n.reload.Unlock()
-	n.duties = append(n.duties, f)
+	n.onRoleChange = append(n.onRoleChange, f)
 }
 
 // applyDuties keeps the duties of an active site those of its role, until ctx ends.
@@ -97,7 +97,7 @@ func (n *Node) applyDuties(ctx context.Context) error {
 		if current := n.isSecondary(); !applied || current != secondary {
 			applied, secondary = true, current
 			n.reload.Lock()
-			for _, apply := range n.duties {
+			for _, apply := range n.onRoleChange {
 				apply(n.file.Load())
 			}
 			n.reload.Unlock()
@@ -134,7 +134,7 @@ func (s *stack) activeRole() (promoted time.Time, secondary bool) {
 // pushesPaused implements push.Options.Paused.
 func (s *stack) pushesPaused() (paused bool, revision uint64) {
 	paused, revision = s.states.merge.Paused()
-	return paused || s.isActive && s.site.Load().HoldsRepeats(), revision
+	return paused || s.duties.Pairs && s.site.Load().HoldsRepeats(), revision
 }
 
 // activePair implements alertmanager.Pair. The Site is built after the Alertmanager.

@@ -29,7 +29,7 @@ func (n *Node) newAlertmanager() {
 		return
 	}
 	var startupAlarms func() []alertmanager.Alarm
-	if !n.isStandby { // It has no rules of its own.
+	if n.duties.Alerts {
 		startupAlarms = n.monitor.Alarms
 	}
 	n.alertmanager = alertmanager.New(alertmanager.Options{
@@ -52,7 +52,7 @@ func (s *stack) openAlertmanager(c *scope) error {
 		return nil
 	}
 	var pair alertmanager.Pair
-	if s.isActive {
+	if s.duties.Pairs {
 		pair = activePair{s.Node}
 	}
 	s.alertmanager.Attach(alertmanager.Cluster{
@@ -65,7 +65,7 @@ func (s *stack) openAlertmanager(c *scope) error {
 			_, account := s.engine.Account(querier.AskedBy(ctx, querier.Asker{Rule: alerts}))
 			return func(n int64) error { return limitError(account.Take(n, "alerts and silences")) }, account.Close
 		},
-		Alarms: s.monitor.Alarms, Audit: audit.Describe, Pair: pair,
+		Alarms: s.monitor.Alarms, Audit: audit.Describe, Pair: pair, Filling: func() bool { return s.site.Load().FillsGaps() },
 	})
 	for _, api := range s.alertmanager.Routes() {
 		s.routes = append(s.routes, route{api.Pattern, s.limitBody(api.Handler)})

@@ -9,6 +9,7 @@ import (
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/ingest/feed/backup"
+	"github.com/barograph-db/barograph/ingest/feed/standby/site"
 )
 
 var (
@@ -19,13 +20,14 @@ var (
 // openBackup prepares this node's part in the backup, and the route that requests one.
 func (s *stack) openBackup(*scope) error {
 	s.routes = append(s.routes, route{"POST /api/v1/admin/backup", http.HandlerFunc(s.serveBackup)})
-	if s.isStandby {
+	if !s.duties.Exports {
 		return nil
 	}
 	opts := backup.Options{
 		Now: s.clock.Now, Clock: s.clock,
 		Peers: s.peers, State: s.states.backup, ClusterID: s.clusterID, Name: s.cfg.Name, Region: s.cfg.Cluster.Region,
-		Changes: s.changes, Store: s.feedStore(), Catalog: s.readCatalog,
+		Followed: func() []string { return site.Followed(s.states.standby.Cursor()) },
+		Changes:  s.changes, Store: s.feedStore(), Catalog: s.readCatalog,
 		Retention: s.feedRetention, Corrections: s.states.merge.Corrections,
 		KeptFrom: s.db.KeptFrom, Expired: s.states.retention.History, Slowdown: s.admission.Slowdown, Logger: s.logger, Registerer: s.registry,
 	}
@@ -60,7 +62,7 @@ func (s *stack) serveBackup(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s *stack) backUpNow(ctx context.Context, request backup.Request) (any, error) {
-	if s.isStandby {
+	if !s.duties.Exports {
 		return nil, cluster.Refusal(errStandbyBackup)
 	}
 	if s.isSecondary() {

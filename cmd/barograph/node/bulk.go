@@ -28,7 +28,7 @@ func (s *stack) openBulk(*scope) error {
 	s.imports = replicas
 	s.replication.ImportThrough(replicas)
 	h := bulk.NewHandler(replicas, s.intake, bulk.HandlerOptions{
-		ClusterID: s.clusterID, Standby: s.isStandby, TakesDeltas: s.gate(protocol.Deltas), MaxFuture: time.Duration(s.options.Limits.FutureTolerance),
+		ClusterID: s.clusterID, Standby: s.duties.Mirrors, TakesDeltas: s.gate(protocol.Deltas), MaxFuture: time.Duration(s.options.Limits.FutureTolerance),
 		Retention: s.retention.Longest, RawRetention: s.retention.Raw,
 		RetentionText: func() string { return s.retention.InForce().Times().String() },
 		Expiry:        s.db.Expiry, Slowdown: s.admission.Slowdown, Merge: s.mergeImport, TextAsChunks: s.textAsChunks, Registerer: s.registry,

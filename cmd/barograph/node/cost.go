@@ -35,7 +35,7 @@ func (s *stack) relabelReceived(w *ingest.Writer) {
 // openUsage returns the counter of what queries read.
 func (s *stack) openUsage() *usage.Counter {
 	c := usage.NewCounter(usage.Options{Peers: s.peers, State: s.states.usage, Now: s.clock.Now, Logger: s.logger, Registerer: s.registry})
-	if !s.isStandby { // It begins to count when it is promoted.
+	if s.duties.Exports { // A standby begins to count when it is promoted.
 		s.background = append(s.background, c.Run)
 	}
 	return c
@@ -46,7 +46,7 @@ func (s *stack) reportUsage(c *usage.Counter) func(context.Context, time.Duratio
 	s.dashboards = dashboards.New(func() string { return s.file.Load().DashboardFolder() })
 	n := readers.Node{
 		Engine: s.engine, Groups: func() []ruler.GroupStatus { return s.ruling.Load().Status() }, Dashboards: s.dashboards,
-		Targets: s.allTargets.Active, File: s.file.Load, SelfJob: selfJob, Standby: s.isStandby,
+		Targets: s.allTargets.Active, File: s.file.Load, SelfJob: selfJob, Standby: s.duties.Mirrors,
 	}
 	s.monitor.WatchRelabeling(s.relabeling, n.Starved)
 	return n.Reporter(c).Report

@@ -4,13 +4,16 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/prometheus/promql"
 
 	"github.com/barograph-db/barograph/cluster/protocol"
+	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/ingest/merge"
+	"github.com/barograph-db/barograph/ingest/push"
 	"github.com/barograph-db/barograph/ruler"
 	"github.com/barograph-db/barograph/ruler/rules"
 	"github.com/barograph-db/barograph/storage/chunk"
@@ -20,8 +23,9 @@ import (
 // openMerger prepares merging the history of another site into this one. It starts nothing.
 func (s *stack) openMerger(*scope) error {
 	opts := merge.Options{
-		Standby: s.isStandby, Describe: s.mergeProfile, Lists: s.pushLists(), Deletions: s.lastingDeletions,
-		Store: s.feedStore(), Import: s.imports.Import,
+		Standby: s.duties.Mirrors, Describe: s.mergeProfile, Lists: s.pushLists(), Deletions: s.lastingDeletions,
+		Expires: s.pushExpires(),
+		Store:   s.feedStore(), Import: s.imports.Import,
 		Correct: func(ctx context.Context, _ series.Span, encoded []byte) error { return s.db.Correct(ctx, 0, encoded) },
 		State:   s.states.merge, Propose: s.peers.Propose, Supported: s.gate(protocol.Sites), Logger: s.logger,
 	}
@@ -30,6 +34,18 @@ func (s *stack) openMerger(*scope) error {
 	}
 	s.merger = merge.New(opts)
 	return nil
+}
+
+// pushExpires returns merge.Options.Expires.
+func (s *stack) pushExpires() func(job string) bool {
+	var settings atomic.Pointer[push.Settings]
+	s.watchConfig(func(f *config.File) {
+		next := f.Barograph.Push.Settings()
+		next.EnsureDefaults()
+		_ = next.Validate() // This compiles the patterns, which were validated when the file was loaded.
+		settings.Store(&next)
+	})
+	return func(job string) bool { return settings.Load().Expires(job) }
 }
 
 // lastingDeletions returns the deletions of this cluster's users, except for those of a drill that has become a failover.

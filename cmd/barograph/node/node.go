@@ -57,8 +57,7 @@ type Node struct {
 	discovery     *discover.Metrics
 	follows       bool         // The configuration has barograph.follow, so role says whether the node belongs to a standby.
 	role          standby.Role // if it follows
-	isStandby     bool         // The node belongs to a standby, or to a primary that is handing over.
-	isActive      bool         // The node belongs to one of two active sites, and works in either role.
+	duties        site.Duties
 	limits        *limit.Limiter
 	admission     *admission.Gate
 	trust         *trust.Store // nil on a standalone node
@@ -78,22 +77,22 @@ type Node struct {
 	alertmanager *alertmanager.Alertmanager
 
 	// What a reload changes.
-	reload     sync.Mutex     // one at a time
-	hadUsers   bool           // see usersFile; guarded by reload
-	scopes     *access.Scopes // guarded by reload
-	requested  atomic.Uint64  // reloads that were not automatic
-	collector  gctuner.Tuner
-	file       atomic.Pointer[config.File]
-	loaded     atomic.Pointer[time.Time]
-	ruling     atomic.Pointer[ruling] // nil before the storage is open
-	notifier   *notify.Notifier
-	onReload   []func(*config.File)            // called with each new file; guarded by reload
-	duties     []func(*config.File)            // see watchDuties; guarded by reload
-	pairs      atomic.Pointer[dedup.Elections] // nil without HA deduplication, and before the storage is open
-	membership atomic.Pointer[member]          // nil on a standalone node, and before the storage is open
-	scraper    atomic.Pointer[scrape.Scraper]  // nil before the storage is open
-	standby    atomic.Pointer[standby.State]   // nil without barograph.follow, and before the storage is open
-	site       atomic.Pointer[site.Site]       // nil before the storage is open
+	reload       sync.Mutex     // one at a time
+	hadUsers     bool           // see usersFile; guarded by reload
+	scopes       *access.Scopes // guarded by reload
+	requested    atomic.Uint64  // reloads that were not automatic
+	collector    gctuner.Tuner
+	file         atomic.Pointer[config.File]
+	loaded       atomic.Pointer[time.Time]
+	ruling       atomic.Pointer[ruling] // nil before the storage is open
+	notifier     *notify.Notifier
+	onReload     []func(*config.File)            // called with each new file; guarded by reload
+	onRoleChange []func(*config.File)            // see watchDuties; guarded by reload
+	pairs        atomic.Pointer[dedup.Elections] // nil without HA deduplication, and before the storage is open
+	membership   atomic.Pointer[member]          // nil on a standalone node, and before the storage is open
+	scraper      atomic.Pointer[scrape.Scraper]  // nil before the storage is open
+	standby      atomic.Pointer[standby.State]   // nil without barograph.follow, and before the storage is open
+	site         atomic.Pointer[site.Site]       // nil before the storage is open
 
 	tenure               upgrade.Tenure
 	afterUnmarkedRelease bool // No release from 0.5.0 on was the last to use the data directory.
@@ -150,6 +149,7 @@ func newNode(cfg Config, all registry) (*Node, error) {
 	}
 	n.options, n.follows = cfg.Override(file.Barograph), file.Follow() != nil
 	n.options.Retention.Retention = cfg.RetentionSettings(file).WithDefaults()
+	n.duties = site.PrimaryDuties
 	if n.follows {
 		if err := n.readRole(file.Follow()); err != nil {
 			return nil, err

@@ -1281,7 +1281,7 @@ paths:
                           type: object
                           description: Where the node belongs. It is missing for callers without any role.
                           required: [node, region]
-                          properties: {cluster: {type: string}, node: {type: string}, region: {type: string}, standby: {type: boolean}}
+                          properties: {cluster: {type: string}, node: {type: string}, region: {type: string}, standby: {type: boolean}, secondary: {type: boolean}}
                         regions: {type: array, items: {type: string}, description: 'The regions that the caller may query, beginning with this one. It is missing if there is no choice.'}
                         retention:
                           type: object
@@ -3032,6 +3032,7 @@ components:
       properties:
         urls: {$ref: '#/components/schemas/Names'}
         state: {enum: [up, down, unknown]}
+        active: {type: boolean, description: It is one of two active sites.}
         latencySeconds: {type: number, description: How long the last probe took.}
         downSince: {type: string, format: date-time}
         lastError: {type: string}
@@ -3123,6 +3124,19 @@ components:
                   primary: {type: boolean}
                   term: {type: integer}
                   drill: {type: boolean}
+                  lagSeconds: {type: integer, description: How far a standby is behind its primary.}
+                  everySeconds: {type: integer, description: How often a standby polls.}
+            silentStandbys:
+              type: array
+              description: The standbys that this primary names, and that do not respond.
+              items:
+                type: object
+                required: [url, error]
+                properties:
+                  name: {type: string}
+                  url: {type: string}
+                  error: {type: string}
+                  rejects: {type: boolean, description: It runs but refuses the credentials of this site.}
             primaryDown:
               type: object
               description: The primary is unreachable, or has stopped evaluating rules.
@@ -3131,6 +3145,7 @@ components:
                 since: {type: string, format: date-time}
                 stalled: {type: boolean, description: It responds but evaluates no rules.}
                 error: {type: string, description: Why it is unreachable.}
+                rejects: {type: boolean, description: It runs but refuses the credentials of this site.}
         zones:
           type: array
           description: Failure domains, if there are several.

@@ -33,14 +33,13 @@ func (n *Node) readRole(follow *config.Follow) (err error) {
 	if n.role.Number == 0 && follow.StartsAsPrimary() { // This is confirmed before the node accepts writes.
 		n.role.First = n.started.UnixMilli()
 	}
-	n.isActive = follow.IsActive()
-	n.isStandby = !n.isActive && !n.role.IsPrimary()
+	n.duties = site.DutiesOf(follow.IsActive(), n.role.IsPrimary())
 	return err
 }
 
 // takeover returns when this cluster took over the data of another one as its standby. It is zero if it has not.
 func (n *Node) takeover() ruler.Takeover {
-	if n.isActive {
+	if n.duties.Pairs {
 		return ruler.Takeover{}
 	}
 	return ruler.Takeover{At: n.role.Promoted, Until: n.role.Until}
@@ -64,7 +63,7 @@ func (n *Node) watchRole(ctx context.Context) error {
 
 		saved, failing = next, false
 		changed := next.IsPrimary() != n.role.IsPrimary() || next.IsPrimary() && next.Promoted != n.role.Promoted
-		if changed && !n.isActive {
+		if changed && !n.duties.Pairs {
 			n.logger.Info("The role of this cluster has changed; starting this node again", "region", n.cfg.RegionName(), "standby", !next.IsPrimary())
 			return ErrRestart
 		}

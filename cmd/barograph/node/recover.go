@@ -19,7 +19,7 @@ func (n *Node) reseed(s states, state string, r recovery.Request) {
 	}
 
 	// Any other site gets its groups back from the primary.
-	isPrimary := !n.isActive && !n.isStandby || n.role.IsPrimary()
+	isPrimary := !n.follows || n.role.IsPrimary()
 	if isPrimary && recovery.IsMirrored(state) {
 		s.deletions.RecordRecovery(r.At)
 	}

@@ -23,10 +23,10 @@ func (s *stack) openRegions() func(names string, incomplete bool) (api.Regions, 
 	if s.role.Promoted != 0 {
 		opts.Promoted = time.UnixMilli(s.role.Promoted)
 	}
-	if s.isActive {
+	if s.duties.Pairs {
 		opts.Active = s.activeRole
 	}
-	if s.isStandby {
+	if s.duties.Mirrors {
 		opts.Until = func() time.Time { return time.UnixMilli(s.states.standby.Cursor().Until()) }
 	}
 	r := regions.New(opts)

@@ -128,7 +128,9 @@ func (n *Node) apply(f *config.File) {
 		r.Apply(f.RuleSettings())
 	}
 	if n.alertmanager != nil {
-		n.alertmanager.Apply(alertmanager.Settings{Off: f.Barograph.Notifications.Off(), Relabel: n.notifier.Relabeller(), User: f.Users().ByOwner})
+		n.alertmanager.Apply(alertmanager.Settings{
+			Off: f.Barograph.Notifications.Off(), Relabel: n.notifier.Relabeller(), User: f.Users().ByOwner, ScrapeInterval: f.LongestScrapeInterval(),
+		})
 	}
 	for _, apply := range n.onReload {
 		apply(f)

@@ -21,7 +21,7 @@ import (
 
 // openRemoteWrite builds the sender and its status route. It starts nothing.
 func (s *stack) openRemoteWrite(c *scope) error {
-	if !s.isStandby {
+	if s.duties.Exports {
 		s.sender = sender.New(s.senderOptions())
 		// This follows the departure from the cluster, so it also saves what other nodes hand over while they all stop.
 		c.onStop(func() error {
@@ -60,7 +60,7 @@ func (s *stack) senderOptions() sender.Options {
 // senderPromotion implements sender.Options.Promotion.
 func (s *stack) senderPromotion() *sender.Promotion {
 	role := s.role
-	if s.isActive { // Its role changes without a restart.
+	if s.duties.Pairs { // Its role changes without a restart.
 		role = standby.RoleOf(s.states.standby.Cursor())
 	}
 	if role.Promoted == 0 {
@@ -68,7 +68,7 @@ func (s *stack) senderPromotion() *sender.Promotion {
 	}
 
 	return &sender.Promotion{
-		At: role.Promoted, Active: s.isActive,
+		At: role.Promoted, Active: s.duties.Pairs,
 		Newest: func(ctx context.Context) (int64, error) {
 			newest, ok, err := s.engine.Shards().Newest(ctx, s.clock.Now().Add(-s.retention.Raw()).UnixMilli(), role.Until)
 			if !ok {

@@ -89,7 +89,7 @@ func (n *Node) acknowledged(next http.Handler) http.Handler {
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header()["X-Barograph-Ack"] = mode
-		if n.isActive {
+		if n.duties.Pairs {
 			w.Header().Set(server.SiteHeader, server.ActiveSite)
 		}
 		next.ServeHTTP(w, r)

@@ -9,8 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/prometheus/prometheus/util/strutil"
-
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cluster/protocol"
@@ -53,7 +51,7 @@ func (s *stack) openRules(*scope) (err error) {
 		Concurrency: c.MaxConcurrentEvals, Timeout: time.Duration(s.options.Query.Timeout),
 		Takeover: s.takeover(), Clock: s.clock, Logger: s.logger, Registerer: s.registry,
 	}
-	if s.isActive {
+	if s.duties.Pairs {
 		opts.OtherSite = func() ruler.OtherSite { return ruler.OtherSite(s.site.Load().Coverage()) }
 	}
 	if s.member != nil {
@@ -79,7 +77,7 @@ func (s *stack) openRules(*scope) (err error) {
 // outage. A standby records no outages.
 func (s *stack) awaitsSamples(at int64) bool {
 	r := s.ruling.Load()
-	return !s.isStandby && (r == nil || r.AwaitsSamples(at))
+	return s.duties.Alerts && (r == nil || r.AwaitsSamples(at))
 }
 
 // forgetAlerts is called on a site that has become a standby, whose alerts the other site continues. It is idempotent.
@@ -167,7 +165,7 @@ func (n *Node) notify(notices []ruler.Notice) {
 		alerts[i] = notify.Alert{
 			Labels: a.Labels, Annotations: a.Annotations,
 			StartsAt: time.UnixMilli(a.StartsAt), EndsAt: time.UnixMilli(a.EndsAt),
-			GeneratorURL: base + strutil.TableLinkForExpression(a.Expr),
+			GeneratorURL: base + ruler.Link(a.Expr, a.AllRegions),
 		}
 	}
 	n.notifier.Send(alerts)

@@ -53,6 +53,8 @@ type activeSites struct {
 	holes []period
 	// restarts are the periods after which rules do not wait for a fill: returns without a link.
 	restarts []period
+	// blind are the periods in which a running site lacked samples, so that its rules had other results.
+	blind []period
 }
 
 // notificationTiming has the settings of the route.
@@ -105,10 +107,8 @@ func (m *activeSites) shutDown() {
 	m.report()
 }
 
-func (m *activeSites) run(steps []string) {
-	defer m.shutDown()
-	m.note("schedule: %s", strings.Join(steps, " "))
-
+// startPair starts both sites and their load, and checks them.
+func (m *activeSites) startPair() {
 	m.startSite(m.primary)
 	m.startSite(m.standby)
 	m.startLoad()
@@ -120,6 +120,12 @@ func (m *activeSites) run(steps []string) {
 	m.changeShared(m.standby)
 	m.expectPages("Always", exactlyOnce, "firing")
 	m.checkPair()
+}
+
+func (m *activeSites) run(steps []string) {
+	defer m.shutDown()
+	m.note("schedule: %s", strings.Join(steps, " "))
+	m.startPair()
 
 	procedures := activeProcedures()
 	for i, step := range steps {

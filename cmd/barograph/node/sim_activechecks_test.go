@@ -107,7 +107,7 @@ func (m *activeSites) checkSeries(n *simNode, p period) {
 
 	// A rule that was evaluated before the fill would have missed the scraped series.
 	for _, s := range m.samplesOf(n, "inputs", p) {
-		dark := slices.ContainsFunc(m.holes, func(h period) bool { return s.Timestamp.Time().After(h.from) && s.Timestamp.Time().Before(h.to) })
+		dark := slices.ContainsFunc(slices.Concat(m.holes, m.blind), func(h period) bool { return s.Timestamp.Time().After(h.from) && s.Timestamp.Time().Before(h.to) })
 		if s.Value != 2 && !dark {
 			m.fail("inputs is %v at %.3f on %s", s.Value, m.elapsed(s.Timestamp), n.name)
 		}
@@ -118,7 +118,7 @@ func (m *activeSites) checkSeries(n *simNode, p period) {
 	for _, s := range m.samplesOf(n, "scrapes", period{p.from.Add(window), p.to.Add(window)}) {
 		at := s.Timestamp.Time()
 		inWindow := func(gap period) bool { return at.After(gap.from) && at.Before(gap.to.Add(window)) }
-		if !slices.ContainsFunc(slices.Concat(m.holes, m.restarts), inWindow) && int(s.Value) < int(window/scrapeInterval)-2 {
+		if !slices.ContainsFunc(slices.Concat(m.holes, m.restarts, m.blind), inWindow) && int(s.Value) < int(window/scrapeInterval)-2 {
 			m.fail("scrapes is %v at %.3f on %s", s.Value, m.elapsed(s.Timestamp), n.name)
 		}
 	}
@@ -142,7 +142,7 @@ func (m *activeSites) valuesOf(n *simNode, expr string, at time.Time) (values []
 
 // checkQuiet checks that nothing was notified but what the steps have expected, and that no problem of the sites is left.
 func (m *activeSites) checkQuiet() {
-	for _, alert := range []string{"Odd", "OneSided", "Silenced", "Missing", "Reset", "BarographNoLeader"} {
+	for _, alert := range []string{"Odd", "OneSided", "JobFailed", "Silenced", "Missing", "Reset", "BarographNoLeader"} {
 		if pages := m.newPages(alert); len(pages) > 0 {
 			m.fail("%s has not changed, but has the notifications %v", alert, pages)
 		}

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// Only Odd and OneSided may change. Missing and Reset would show a false reset, a gap, or a sum of two sites' samples.
+	// Only Odd, OneSided and JobFailed may change. Missing and Reset would show a false reset, a gap, or a sum of two sites' samples.
 	activeRules = `
 groups:
 - name: file
@@ -25,6 +25,7 @@ groups:
   - {alert: FromTheStart, expr: vector(1)}
   - {alert: Odd, expr: flag % 2 == 1}
   - {alert: OneSided, expr: one_sided == 1}
+  - {alert: JobFailed, expr: job_ok == 0}
 `
 	activeAPIRules = `
 name: api
@@ -91,8 +92,8 @@ func (m *activeSites) startLoad() {
 // startQueues has the senders write to a site, from their next scrape on.
 func (m *activeSites) startQueues(s *simSite) {
 	next := m.load.started.Add(time.Since(m.load.started).Truncate(scrapeInterval) + scrapeInterval)
-	steady := &orderlyClient{metric: "steady", series: 3, interval: scrapeInterval, next: next}
-	replica := &orderlyClient{metric: "paired", replica: s.name, series: 3, interval: scrapeInterval, next: next}
+	steady := &orderlyClient{metric: "steady", series: 3, interval: scrapeInterval, next: next, cutOff: s.refusesClients.Load}
+	replica := &orderlyClient{metric: "paired", replica: s.name, series: 3, interval: scrapeInterval, next: next, cutOff: s.refusesClients.Load}
 	if !s.first {
 		replica.next = next.Add(scrapeInterval / 3)
 	}
@@ -117,6 +118,9 @@ func (m *activeSites) stopLoad() {
 // keepPushing is the reporter for one site. It has a rhythm of its own, and does not retry.
 func (m *activeSites) keepPushing(ctx context.Context, rng *rand.Rand, s *simSite) {
 	for wait := upTo(rng, pushPeriod); pause(ctx, wait); wait = pushPeriod {
+		if s.refusesClients.Load() {
+			continue
+		}
 		text := fmt.Sprintln("# TYPE records_total counter\nrecords_total", time.Since(m.began).Milliseconds())
 		_ = s.nodes[rng.IntN(len(s.nodes))].request(http.MethodPut, "/metrics/job/counter", text, nil)
 	}

@@ -16,12 +16,19 @@ import (
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
 
+// These seeds give standalone nodes, with short intervals between notifications, and with those of Alertmanager's default route.
+const quickTimingSeed, defaultTimingSeed = 1, 9
+
 // withIdlePair runs a test with two active standalone nodes that only scrape one target.
 func withIdlePair(t *testing.T, test func(*testing.T, *activeSites)) {
 	t.Helper()
+	withIdlePairOf(t, quickTimingSeed, test)
+}
+
+func withIdlePairOf(t *testing.T, seed uint64, test func(*testing.T, *activeSites)) {
+	t.Helper()
 	bubble.Test(t, func(t *testing.T) {
-		const standaloneSeed = 1
-		m := newActiveSites(t, standaloneSeed)
+		m := newActiveSites(t, seed)
 		defer m.shutDown()
 		for _, n := range m.nodes {
 			text, err := os.ReadFile(n.cfg.ConfigFile)

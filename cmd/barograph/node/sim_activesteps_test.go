@@ -1,11 +1,14 @@
 package node
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/prometheus/common/model"
 
 	"github.com/barograph-db/barograph/storage/storagetest/crashfs"
 )
@@ -151,7 +154,6 @@ func (m *activeSites) rebuildSite(s *simSite) {
 	restart := m.goDown(s)
 	m.replaceDisks(s)
 	restart()
-	m.finishBatch(m.sites()...) // Pushed groups are not mirrored.
 	m.flip(atMostTwice)
 
 	if s == m.primary {
@@ -238,16 +240,18 @@ func (m *activeSites) cutLink(muted ...*simSite) {
 	m.flip(atMostTwice)
 	m.finishBatch(m.sites()...)
 
-	// A broken link is no outage, so nothing is copied.
+	// The sites can't know that their senders have reached both.
 	name := uniqueName("unshared")
 	m.post(m.primary, "/api/v1/import/prometheus", name+" 1\n")
 	time.Sleep(m.between(10*time.Second, 5*time.Minute))
 	heal()
-	m.awaitPair()
-	time.Sleep(2 * time.Minute)
-	if found := m.valuesOf(m.standby.nodes[0], fmt.Sprintf("last_over_time(%s[1h])", name), time.Now()); len(found) > 0 {
-		m.fail("a broken link has made %s copy %s", m.standby.name, name)
-	}
+	m.await("the copy of "+name, serviceTimeout+2*time.Minute, func() error {
+		found, err := evaluate[model.Vector](m.standby.nodes[0], fmt.Sprintf("last_over_time(%s[1h])", name), time.Now())
+		if err == nil && len(found) == 0 {
+			return errors.New("it is missing")
+		}
+		return err
+	})
 }
 
 // flapLink cuts and heals the link again and again, while an alert and the silences change.

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -32,6 +33,7 @@ type simWebhook struct {
 	file   string // alertmanager.yml
 	server http.Server
 	served sync.WaitGroup
+	down   atomic.Bool
 
 	mu struct {
 		sync.Mutex
@@ -44,7 +46,11 @@ func (m *simulation) newWebhook() *simWebhook {
 	w.mu.statuses = map[string][]string{}
 	l, err := host.Listen(context.Background(), ":80")
 	require.NoError(m.t, err)
-	w.server.Handler = http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+	w.server.Handler = http.HandlerFunc(func(response http.ResponseWriter, r *http.Request) {
+		if w.down.Load() {
+			response.WriteHeader(http.StatusServiceUnavailable)
+			return
+		}
 		var n struct {
 			Status, ExternalURL string
 			GroupLabels         struct{ Alertname, Note string }

@@ -299,6 +299,9 @@ func (f *fleet) sendTo(receivers ...*strictReceiver) {
 // orderlyClient writes the samples of some series in time order, as Prometheus does. It retries a request until a node
 // accepts it, and then catches up. One series in ten has native histograms, and two have stale markers.
 type orderlyClient struct {
+	// cutOff reports whether it reaches no node. It may be nil.
+	cutOff func() bool
+
 	metric   string
 	series   int
 	interval time.Duration
@@ -383,7 +386,7 @@ func (c *orderlyClient) write(f *fleet, n *simNode) error {
 		return c.importText(n)
 	}
 	p := n.running()
-	if p == nil {
+	if p == nil || c.cutOff != nil && c.cutOff() {
 		return errors.New("connection refused")
 	}
 	var write prompb.WriteRequest

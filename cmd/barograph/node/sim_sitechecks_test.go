@@ -40,7 +40,7 @@ func (m *twoSites) awaitStandby(s *simSite) {
 
 func (s *simSite) checkStandby() error {
 	for _, n := range s.nodes {
-		if p := n.running(); p == nil || !p.node.Ready() || !p.node.isStandby {
+		if p := n.running(); p == nil || !p.node.Ready() || !p.node.duties.Mirrors {
 			return fmt.Errorf("%s does not run as a standby", n.name)
 		}
 	}

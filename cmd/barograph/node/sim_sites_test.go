@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -60,6 +61,8 @@ type simSite struct {
 	nodes []*simNode
 	other *simSite
 	first bool // It has start_as: primary.
+	// refusesClients is set while the senders and pushers of activeLoad are cut off from it.
+	refusesClients atomic.Bool
 }
 
 func newTwoSites(t *testing.T, seed uint64) *twoSites {
@@ -134,16 +137,18 @@ barograph:
 	}
 }
 
+func (m *twoSites) shutDown() {
+	m.stopClients()
+	m.stopSite(m.primary)
+	m.stopSite(m.standby)
+	m.end()
+	m.webhook.close()
+	m.sending.receiver.close()
+	m.report()
+}
+
 func (m *twoSites) run(steps []string) {
-	defer func() {
-		m.stopClients()
-		m.stopSite(m.primary)
-		m.stopSite(m.standby)
-		m.end()
-		m.webhook.close()
-		m.sending.receiver.close()
-		m.report()
-	}()
+	defer m.shutDown()
 	m.note("schedule: %s", strings.Join(steps, " "))
 
 	m.startSite(m.primary)

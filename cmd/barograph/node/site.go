@@ -35,7 +35,7 @@ func (s *stack) openSite(*scope) error {
 		Active: s.activeOptions(), Standalone: s.member == nil, Peers: s.peers, State: s.states.standby, Replication: s.replication, Sync: s.catalogs.Sync,
 		Connect: func(settings standby.Settings, takeover bool) *standby.Peer {
 			opts := follower
-			opts.ClusterID, opts.Active = s.clusterID(), s.isActive
+			opts.ClusterID, opts.Active = s.clusterID(), s.duties.Pairs
 			return standby.NewPeer(opts, settings, takeover)
 		},
 
@@ -74,16 +74,16 @@ func (s *stack) runSite(c *scope) error {
 			own.Set(site.Settings{Settings: s.followSettings(follow), Silent: file.Barograph.Notifications.Off()})
 		}
 	})
-	for !s.isStandby && !own.Confirm(c.shutdown) {
+	for s.duties.Ingests && !own.Confirm(c.shutdown) {
 		if !backoff.Sleep(c.shutdown, time.Second) {
 			return errInterrupted
 		}
 	}
 	c.run(own.Run)
-	if s.isActive {
+	if s.duties.Pairs {
 		c.run(s.applyDuties)
 	}
-	if s.isActive || !s.isStandby && s.role.Drill {
+	if s.duties.Pairs || s.duties.Alerts && s.role.Drill {
 		c.run(s.pageOutside)
 	}
 	return nil

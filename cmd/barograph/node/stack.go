@@ -25,6 +25,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/feed/backup"
 	"github.com/barograph-db/barograph/ingest/feed/sender"
 	"github.com/barograph-db/barograph/ingest/feed/standby"
+	"github.com/barograph-db/barograph/ingest/feed/standby/site"
 	"github.com/barograph-db/barograph/ingest/feed/standby/source"
 	"github.com/barograph-db/barograph/ingest/intake"
 	"github.com/barograph-db/barograph/ingest/merge"
@@ -66,6 +67,7 @@ type stack struct {
 	replication *standby.Cluster
 	changes     *feed.Reporter
 	source      *source.Source // serves the changes to standbys; nil on a standby
+	refusals    *site.Refusals // nil unless the site is active
 	imports     *bulk.Cluster
 	merger      *merge.Merger
 	catalogs    *catalog.Cluster
@@ -118,7 +120,7 @@ func (s *stack) components() []component {
 		// Before everything that writes samples, so that a new destination gets the first ones.
 		{name: "outgoing samples", start: s.runRemoteWrite, producer: true},
 	}
-	if s.isStandby { // Its region is its only source of samples.
+	if s.duties.Mirrors { // Its region is its only source of samples.
 		list = append(list, component{name: "standby", start: s.runStandby, producer: true})
 	} else {
 		list = append(list,

@@ -30,7 +30,7 @@ import (
 // openReplication builds both sides of the replication to a standby.
 func (s *stack) openReplication(*scope) error {
 	var local standby.Importer
-	if s.isStandby {
+	if s.duties.Mirrors {
 		local = func(ctx context.Context, set *wire.Stored, sel series.Selector) error {
 			_, err := s.db.Mend(ctx, set, sel)
 			return err
@@ -55,6 +55,10 @@ func (s *stack) replicationRoute() route {
 		Changed: engine.Shards().ChangedSince, Deletions: s.states.deletions, Logger: s.logger,
 		First: func(ctx context.Context) int64 { return firstSample(ctx, engine, s.clock.Now(), s.retention.Longest()) },
 	}
+	var forOtherSite func(map[string][]byte)
+	if s.duties.Pairs {
+		forOtherSite = func(records map[string][]byte) { s.alertmanager.ForOtherSite(records, s.states.alerting) }
+	}
 	changes := source.New(source.Options{
 		Region: s.cfg.RegionName(), Reporter: s.changes, Metadata: engine.Metadata,
 		Store: s.feedStore(), Poller: s.newPoller,
@@ -62,9 +66,10 @@ func (s *stack) replicationRoute() route {
 			return engine.Exemplars(coverage.Begin(ctx, coverage.Query), mint, maxt, []*labels.Matcher{})
 		},
 		Groups: s.readGroups, ClusterID: s.clusterID, OmittedDeltas: s.metrics.omittedDeltas.WithLabelValues("standby").Inc,
-		Retention: s.retention.Raw, Logger: s.logger,
+		ForOtherSite: forOtherSite,
+		Retention:    s.retention.Raw, Logger: s.logger,
 	})
-	if !s.isStandby {
+	if !s.duties.Mirrors {
 		s.source = changes
 		return route{pattern, s.limitBody(changes)}
 	}
@@ -138,12 +143,12 @@ func (s *stack) runStandby(c *scope) error {
 
 // allowed replaces the routes that store something by refusals if the node belongs to a standby.
 func (n *Node) allowed(routes []route) []route {
-	if n.isActive {
+	if n.duties.Pairs {
 		for i, r := range routes {
 			routes[i] = n.primaryOnly(r)
 		}
 	}
-	if !n.isStandby {
+	if n.duties.Ingests {
 		return routes
 	}
 	routes = slices.DeleteFunc(routes, func(r route) bool { return effectOf(r.pattern) == access.Stores })

@@ -32,7 +32,7 @@ func (s *stack) openUI(*scope) error {
 		route{"GET /api/v1/dashboards", http.HandlerFunc(library.List)},
 		route{"GET /api/v1/dashboards/{uid}", http.HandlerFunc(library.Get)},
 	)
-	if s.isStandby { // It has no gateway.
+	if !s.duties.Ingests { // It has no gateway.
 		s.routes = append(s.routes, pushedGroupRoutes(push.Browser{})...)
 	}
 	return nil
@@ -53,7 +53,7 @@ func (n *Node) installation(s *userscope.Scope) access.Installation {
 		names = append(names, r.Name)
 	}
 	i := access.Installation{
-		Site:            &access.Site{Cluster: n.cfg.Cluster.Name, Node: n.cfg.Name, Region: n.cfg.Cluster.Region, Standby: n.isStandby},
+		Site:            &access.Site{Cluster: n.cfg.Cluster.Name, Node: n.cfg.Name, Region: n.cfg.Cluster.Region, Standby: n.duties.Mirrors, Secondary: n.isSecondary()},
 		Regions:         regions.Choices(n.cfg.RegionName(), names, f.RegionLabel(), s),
 		Retention:       &access.Retention{RawSeconds: time.Duration(retention.Time).Seconds()},
 		AlertmanagerURL: f.AlertmanagerURL(),

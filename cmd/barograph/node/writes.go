@@ -10,6 +10,7 @@ import (
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/admission"
 	"github.com/barograph-db/barograph/ingest/dedup"
+	"github.com/barograph-db/barograph/ingest/feed/standby/site"
 	"github.com/barograph-db/barograph/ingest/gather"
 	"github.com/barograph-db/barograph/ingest/intake"
 	"github.com/barograph-db/barograph/ingest/otlp"
@@ -35,7 +36,7 @@ func (s *stack) openWritePath(*scope) error {
 		LabelRoom:          func() int64 { return s.memory.LabelBytes() - s.db.LabelBytes() },
 		Registerer:         s.registry,
 	}
-	if s.isStandby {
+	if s.duties.Mirrors {
 		opts.MaxFuture += maxRegionClockSkew
 	}
 	var store ingest.Store = unbatched{s.db, gather.New(s.storeOf(s.db), gather.Options{Delayed: s.admission.Observe})}
@@ -63,6 +64,10 @@ func (s *stack) openWritePath(*scope) error {
 	s.arrivals = newArrivals(s.cfg.Rules, s.clock, s.registry)
 	s.meter = overview.NewMeter()
 	s.appender = s.meter.Over(s.arrivals.over(s.limits.Over(writer)))
+	if s.duties.Pairs {
+		s.refusals = &site.Refusals{Clock: s.clock}
+		s.appender = s.refusals.Over(s.appender)
+	}
 	admitted := admission.Appender{Gate: s.admission, Next: s.appender, Hear: writer.Hear, Exempt: dedup.Replayed, Clock: s.clock}
 	s.clients = ingest.Received(s.limits.Throttle(s.arrivals.outside(admitted)))
 	s.intake = intake.New(s.limits, s.registry)
@@ -90,7 +95,7 @@ func (u unbatched) Append(ctx context.Context, f *frame.Frame) ([]frame.Rejected
 
 // openQuotas creates the users' limits on active series. It returns nil on a standby, which stores all that its region has.
 func (s *stack) openQuotas() (ingest.Quotas, error) {
-	if s.isStandby {
+	if !s.duties.Ingests {
 		return nil, nil
 	}
 	opts := quota.Options{Store: s.db, Users: s.users, Registerer: s.registry}
@@ -104,7 +109,7 @@ func (s *stack) openQuotas() (ingest.Quotas, error) {
 // them in a file. It returns nil if deduplication is disabled.
 func (s *stack) openElections() (ingest.Elector, error) {
 	ha := s.options.HA
-	if !ha.Enabled || s.isStandby { // The region has elected already.
+	if !ha.Enabled || !s.duties.Ingests { // The primary of a standby has elected already.
 		return nil, nil
 	}
 	opts := ha.Options()

@@ -22,16 +22,16 @@ func (l *list) activeSite(s *cluster.StandbyStatus) {
 	a, primary := s.Active, !s.Promoted.IsZero()
 	switch {
 	case a.OtherDown != nil && primary:
-		l.add(Problem{
-			ID: secondaryDown, Since: a.OtherDown.Since,
-			Text: fmt.Sprintf("The secondary site of the region %s %s. This site goes on alone.", s.Region, a.OtherDown.Describe()),
+		l.otherSiteDown(a.OtherDown, Problem{
+			ID:   secondaryDown,
+			Text: fmt.Sprintf("The secondary site of the region %s %s. This site goes on alone.", s.Region, a.OtherDown.Summary()),
 			Mend: "Check that site, the link to it, and barograph.follow. It fills its hole by itself when it returns.",
 		})
 	case a.OtherDown != nil:
-		l.add(Problem{
-			ID: primaryDown, Since: a.OtherDown.Since,
+		l.otherSiteDown(a.OtherDown, Problem{
+			ID: primaryDown,
 			Text: fmt.Sprintf("The primary of the region %s %s. This site sends the notifications, but makes no backups, and sends nothing by remote write.",
-				s.Region, a.OtherDown.Describe()),
+				s.Region, a.OtherDown.Summary()),
 			Mend:    "Check the primary, the link to it, and barograph.follow. If it will be down for long, promote this site:",
 			Command: l.clusterCommand("promote"),
 		})

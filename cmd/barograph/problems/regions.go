@@ -36,11 +36,11 @@ func (l *list) regions() {
 		}
 		p := Problem{
 			ID: regionDown, about: region, Since: since[region],
-			Text: fmt.Sprintf("The region %s does not respond to %s. Global queries and rules read its standby if it has one; otherwise they fail or leave the region out.", region, to),
+			Text: fmt.Sprintf("The region %s does not respond to %s. Global queries and rules read its second site if it has one; otherwise they fail or leave the region out.", region, to),
 			Mend: "Check its nodes, the link to it, and its URLs and credentials under barograph.regions. The logs of the affected nodes show the error.",
 		}
 		if name, ok := strings.CutSuffix(region, " (copy)"); ok {
-			p.Text = fmt.Sprintf("The standby of the region %s does not respond to %s. It cannot answer queries if the region fails.", name, to)
+			p.Text = fmt.Sprintf("The second site of the region %s does not respond to %s. It cannot answer queries if the region fails.", name, to)
 		}
 		l.add(p)
 	}
@@ -52,6 +52,8 @@ const (
 	maxLagIntervals = 3
 )
 
+func lags(lag, interval time.Duration) bool { return lag > max(maxLag, maxLagIntervals*interval) }
+
 // standby adds the problems of a site with barograph.follow.
 func (l *list) standby() {
 	c := l.Status.Standby
@@ -59,6 +61,7 @@ func (l *list) standby() {
 		return
 	}
 	l.primaryLosses(c)
+	l.namedStandbys(c)
 	if c.Active != nil {
 		l.activeSite(c)
 		return
@@ -72,9 +75,9 @@ func (l *list) standby() {
 	if until.IsZero() {
 		until, text = l.Started, fmt.Sprintf("This standby has not received any samples from the region %s.", c.Region)
 	}
-	if l.Now.Sub(until) > max(maxLag, maxLagIntervals*l.FollowInterval) {
+	if lags(l.Now.Sub(until), l.FollowInterval) {
 		l.add(Problem{
-			ID: "standby-lags", Text: text,
+			ID: standbyLags, Text: text,
 			Mend: "Check the region's nodes, the link to them, and the URLs and credentials under barograph.follow. The log of the standby's Raft leader shows the error.",
 		})
 	}

@@ -2,8 +2,12 @@ package problems
 
 import (
 	"fmt"
+	"time"
+
+	"github.com/prometheus/common/model"
 
 	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/cluster/sitestatus"
 )
 
 const (
@@ -13,6 +17,8 @@ const (
 	sitesUnmerged = "sites-unmerged"
 	siteDrill     = "site-drill"
 	newPrimary    = "primary-replaced"
+	standbyDown   = "standby-down"
+	standbyLags   = "standby-lags"
 )
 
 // sites adds what is wrong with the roles of the region's sites.
@@ -22,9 +28,9 @@ func (l *list) sites(s *cluster.StandbyStatus) {
 		if s.Drill {
 			here, step = "This site is in a drill.", "enable the notifications of this site, and promote it again:"
 		}
-		l.add(Problem{
-			ID: primaryDown, Since: s.PrimaryDown.Since,
-			Text:    fmt.Sprintf("The primary of the region %s %s. %s", s.Region, s.PrimaryDown.Describe(), here),
+		l.otherSiteDown(s.PrimaryDown, Problem{
+			ID:      primaryDown,
+			Text:    fmt.Sprintf("The primary of the region %s %s. %s", s.Region, s.PrimaryDown.Summary(), here),
 			Mend:    "Check the primary, the link to it, and barograph.follow. If the primary is lost, " + step,
 			Command: l.clusterCommand("promote"),
 		})
@@ -44,6 +50,47 @@ func (l *list) sites(s *cluster.StandbyStatus) {
 	}
 	if !s.Promoted.IsZero() {
 		l.rivals(s)
+	}
+}
+
+const correctCredentials = "Make the credentials under barograph.follow those of a user with the role copy at the other site, and reload."
+
+// otherSiteDown adds the problem of a failed site. The error comes last, since a banner has room only for the beginning.
+func (l *list) otherSiteDown(f *sitestatus.PrimaryFailure, p Problem) {
+	p.Since = f.Since
+	if f.Error != "" {
+		p.Text += " The error is: " + f.Error
+	}
+	if f.Rejects {
+		p.Mend, p.Command = correctCredentials+" Do not promote this site.", ""
+	}
+	l.add(p)
+}
+
+// namedStandbys adds the problems of a primary whose standbys could not take over.
+func (l *list) namedStandbys(s *cluster.StandbyStatus) {
+	for _, silent := range s.SilentStandbys {
+		p := Problem{
+			ID: standbyDown, about: silent.URL,
+			Text: fmt.Sprintf("The standby at %s does not respond, so it may be unable to take over. The error is: %s", silent.URL, silent.Error),
+			Mend: "Check that site and the link to it. If it is gone for good, remove its URLs from barograph.follow.",
+		}
+		if silent.Rejects {
+			p.Text = fmt.Sprintf("The site at %s rejects the credentials of this one, which would not notice its promotion.", silent.URL)
+			p.Mend = correctCredentials
+		}
+		l.add(p)
+	}
+
+	for _, other := range s.Sites {
+		lag := time.Duration(other.LagSeconds) * time.Second
+		if !s.Promoted.IsZero() && lags(lag, time.Duration(other.EverySeconds)*time.Second) {
+			l.add(Problem{
+				ID: standbyLags, about: other.URL,
+				Text: fmt.Sprintf("The standby at %s lacks the samples of the last %s.", other.URL, model.Duration(lag.Truncate(time.Minute))),
+				Mend: "Run barograph cluster status there. The log of its Raft leader shows the error.",
+			})
+		}
 	}
 }
 

@@ -1,0 +1,177 @@
+package node
+
+import (
+	"net/http"
+	"testing"
+	"time"
+
+	"github.com/prometheus/common/model"
+	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/ingest/feed/standby/site"
+)
+
+// The end that the primary has withheld must not wait for its next group_interval.
+func TestWithheldEndIsSentAtOnce(t *testing.T) {
+	withIdlePairOf(t, defaultTimingSeed, func(t *testing.T, m *activeSites) {
+		m.flip(exactlyOnce)
+		defer m.sever(m.primary, fromTargets)()
+		time.Sleep(2*m.timing.interval + time.Minute)
+		require.Equal(t, []string{"firing"}, m.webhook.statuses("Odd"))
+
+		m.flipFlag()
+		time.Sleep(detectionDelay + sharingDelay)
+		require.Equal(t, []string{"firing", "resolved"}, m.webhook.statuses("Odd"))
+	})
+}
+
+func TestEndIsSentOnceTheOtherSiteIsGone(t *testing.T) {
+	withIdlePair(t, func(t *testing.T, m *activeSites) {
+		m.flip(exactlyOnce)
+		defer m.sever(m.primary, fromTargets)()
+		time.Sleep(2 * time.Minute)
+
+		m.crashSite(m.standby)
+		time.Sleep(takeoverDeadline)
+		require.Equal(t, []string{"firing", "resolved"}, m.webhook.statuses("Odd"))
+	})
+}
+
+// Without the link, both sites announce an alert, and then one loses its target. Its early end is corrected when the link is back.
+func TestEarlyEndIsCorrected(t *testing.T) {
+	for _, seesAgain := range []bool{false, true} {
+		withIdlePair(t, func(t *testing.T, m *activeSites) {
+			m.sever(m.primary, fromPeer)
+			m.flip(atMostTwice)
+			heal := m.sever(m.primary, fromTargets)
+			m.expectPages("Odd", exactlyOnce, "resolved")
+
+			heal()
+			if !seesAgain {
+				defer m.sever(m.primary, fromTargets)()
+			}
+			time.Sleep(3 * time.Minute)
+			m.expectPages("Odd", exactlyOnce, "firing")
+		})
+	}
+}
+
+// A site that has just returned keeps its alerts until its rules find out, which must not delay their ends at the other one.
+func TestKeptAlertDelaysNoEnd(t *testing.T) {
+	withIdlePair(t, func(t *testing.T, m *activeSites) {
+		m.flip(exactlyOnce)
+		m.crashSite(m.standby)
+		time.Sleep(3 * time.Minute)
+		defer m.sever(m.standby, fromTargets)()
+		m.startSite(m.standby)
+		time.Sleep(sharingDelay)
+
+		m.flipFlag()
+		time.Sleep(detectionDelay + m.timing.interval)
+		require.Equal(t, []string{"firing", "resolved"}, m.webhook.statuses("Odd"))
+	})
+}
+
+func TestIsolatedSiteConfirmsItsAlertsOnReturn(t *testing.T) {
+	withIdlePair(t, func(t *testing.T, m *activeSites) {
+		m.post(m.primary, "/config/v1/rules/team", "{name: up, interval: 15s, rules: [{alert: TargetDown, expr: up == 0}]}")
+		time.Sleep(time.Minute)
+
+		// The receiver returns at several moments of the cycle of retries.
+		for _, length := range []time.Duration{120 * time.Second, 130 * time.Second, 140 * time.Second} {
+			m.webhook.down.Store(true)
+			heal := m.sever(m.primary, fromPeer|fromTargets)
+			time.Sleep(length)
+			heal()
+			m.webhook.down.Store(false)
+			time.Sleep(3 * time.Minute)
+		}
+		require.NotContains(t, m.webhook.statuses("TargetDown"), "firing")
+	})
+}
+
+func TestReceiverReturnsToTwoSites(t *testing.T) {
+	withIdlePair(t, func(t *testing.T, m *activeSites) {
+		m.webhook.down.Store(true)
+		var names []string
+		for range 10 {
+			name := uniqueName("Waiting")
+			names = append(names, name)
+			for _, s := range m.sites() {
+				m.post(s, "/api/v2/alerts", "["+postedAlert(name, time.Hour)+"]")
+			}
+		}
+		time.Sleep(5 * time.Minute)
+		m.webhook.down.Store(false)
+		time.Sleep(2 * time.Minute)
+
+		// Only attempts that overlap can't know of each other.
+		pages := 0
+		for _, name := range names {
+			require.NotEmpty(t, m.webhook.statuses(name))
+			pages += len(m.webhook.statuses(name))
+		}
+		require.LessOrEqual(t, pages, len(names)+3)
+	})
+}
+
+func TestSiteFillsWhatItHasRefused(t *testing.T) {
+	withIdlePair(t, func(t *testing.T, m *activeSites) {
+		const expr = "count_over_time(scraped_total[5m])"
+		time.Sleep(2 * time.Minute)
+		full := m.primary.nodes[0]
+		full.full.Store(true)
+		time.Sleep(4 * time.Minute)
+		full.full.Store(false)
+		end := time.Now()
+
+		time.Sleep(5 * time.Minute)
+		require.Equal(t, m.valuesOf(m.standby.nodes[0], expr, end), m.valuesOf(full, expr, end))
+	})
+}
+
+func TestNoGapIsQueuedForAnOutageOfThePeer(t *testing.T) {
+	withIdlePair(t, func(t *testing.T, m *activeSites) {
+		survivor := m.primary.nodes[0]
+		m.crashSite(m.standby)
+		for second := range 8 * 60 {
+			if second == 5*60 {
+				m.startSite(m.standby)
+			}
+			time.Sleep(time.Second)
+			_, err := evaluate[model.Vector](survivor, "count_over_time(scraped_total[10m])", time.Now())
+			require.NoError(t, err)
+		}
+	})
+}
+
+func TestGlobalRulesAreFilled(t *testing.T) {
+	withIdlePair(t, func(t *testing.T, m *activeSites) {
+		m.post(m.primary, "/config/v1/rules/team?global=true", "{name: all, interval: 10s, rules: [{record: total, expr: count(flag)}]}")
+		time.Sleep(3 * time.Minute)
+		m.crashSite(m.primary)
+		time.Sleep(2 * time.Minute)
+		m.startSite(m.primary)
+		time.Sleep(4 * time.Minute)
+		require.Equal(t, []float64{42}, m.valuesOf(m.primary.nodes[0], "count_over_time(total[7m] offset 30s)", time.Now()))
+	})
+}
+
+func TestRebuiltSiteGetsThePushedGroups(t *testing.T) {
+	withIdlePair(t, func(t *testing.T, m *activeSites) {
+		m.pushAll(http.MethodPut, "nightly", "job_ok 0\n")
+		m.expectPages("JobFailed", exactlyOnce, "firing")
+		rebuilt := m.primary
+		formerID := m.standby.nodes[0].running().node.standby.Load().Cursor().Primary
+		m.crashSite(rebuilt)
+		m.replaceDisks(rebuilt)
+		m.startSite(rebuilt)
+
+		time.Sleep(15 * time.Minute)
+		require.Equal(t, []float64{0}, m.valuesOf(rebuilt.nodes[0], "job_ok", time.Now()))
+		require.Equal(t, []string{"firing"}, m.webhook.statuses("JobFailed"))
+
+		// Its backups name the cluster that it has replaced, although it has never read that one.
+		require.Contains(t, site.Followed(rebuilt.nodes[0].running().node.standby.Load().Cursor()), formerID)
+	})
+}
