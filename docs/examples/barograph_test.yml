@@ -65,6 +65,7 @@ tests:
       - {series: 'barograph_problems{instance="a", id="node-dead", node="c", severity="warning"}', values: '_x20 1x40'}
       - {series: 'barograph_problems{instance="a", id="node-stopped", node="drained", severity="info"}', values: '1x60'}
       - {series: 'barograph_problems{instance="a", id="voters-no-leader", severity="critical"}', values: '_x40 1x10'}
+      - {series: 'barograph_problems{instance="a", id="secondary-down", severity="critical"}', values: '_x40 1x10'}
       - {series: 'barograph_node_ready{instance="a"}', values: '1x10'}
     alert_rule_test:
       - {eval_time: 4m, alertname: BarographCriticalProblem}

@@ -90,7 +90,8 @@ additionalPrometheusRulesMap:
         interval: 10s
         rules:
           - alert: BarographCriticalProblem
-            expr: max by (id, node) (barograph_problems{severity="critical"}) > 0
+            # The nodes send BarographPrimaryDown and BarographSecondaryDown themselves.
+            expr: max by (id, node) (barograph_problems{severity="critical", id!~"primary-down|secondary-down"}) > 0
             for: 30s
             labels: {severity: critical}
             annotations:
