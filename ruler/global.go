@@ -110,9 +110,12 @@ func (e *evaluation) blocked(ctx context.Context, index int) (ledger.Missing, er
 
 // wasMissing reports whether a rule fails for lack of a region, as it did at its last evaluation. The log has that only once.
 func (e *evaluation) wasMissing(report *ledger.Report, index int) bool {
+	if report.Missing == "" {
+		return false
+	}
 	view, _ := e.opts.Ledger.View()
 	g := view.Group(e.group.Key)
-	if report.Missing == "" || g == nil {
+	if g == nil {
 		return false
 	}
 	last := reportOf(g.Rules, index, report.ID)

@@ -48,6 +48,9 @@ func (f *File) ActiveDigests() map[string]string {
 
 // alertLabels returns the external labels as alert_relabel_configs leaves them. The replica label of an HA pair is usually dropped.
 func (f *File) alertLabels() map[string]string {
+	if f.alerting == nil {
+		return f.ExternalLabels().Map()
+	}
 	b := labels.NewBuilder(f.ExternalLabels())
 	for _, c := range f.alerting.AlertRelabelConfigs {
 		relabel.ProcessBuilder(b, c) // A rule that drops the alert changes no label, and may keep other alerts.

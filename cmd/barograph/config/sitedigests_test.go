@@ -10,7 +10,7 @@ import (
 func TestReplicaLabelThatAlertsDropIsNoDifference(t *testing.T) {
 	const dropReplica = "{action: keep, source_labels: [severity], regex: page}, {action: labeldrop, regex: replica}"
 	site := func(labels, relabeling string) *File {
-		f, err := parseFile("barograph.yml", fmt.Appendf(nil, `
+		f, err := loadWithScopes(t, nil, fmt.Sprintf(`
 global: {external_labels: {%s}}
 alerting: {alert_relabel_configs: [%s]}
 barograph: {follow: {urls: ['http://other:11013'], mode: active}}

@@ -74,7 +74,7 @@ func TestPromotionAfterHalfARotationNeedsForce(t *testing.T) {
 		require.Contains(t, m.problemsOf(primary), "rejects the credentials of this one")
 
 		require.ErrorContains(t, standby.request(http.MethodPost, promotePath, "", nil), "add --force")
-		m.post(m.standby, promotePath+"?force=true", "")
+		m.post(m.standby, promotePath+"&force=true", "")
 		time.Sleep(4 * time.Minute)
 		require.Contains(t, m.problemsOf(standby), "rejects the credentials of this one")
 	})
@@ -89,6 +89,6 @@ func TestSecondaryWithAShorterRetentionNeedsForce(t *testing.T) {
 
 		secondary := m.standby.nodes[0]
 		require.ErrorContains(t, secondary.request(http.MethodPost, promotePath, "", nil), "keeps data for 90d, and the primary for 1y")
-		require.NoError(t, secondary.request(http.MethodPost, promotePath+"?force=true", "", nil))
+		require.NoError(t, secondary.request(http.MethodPost, promotePath+"&force=true", "", nil))
 	})
 }
