@@ -145,6 +145,7 @@ func (w *world) cluster() *restore.Cluster {
 
 // ownBranch returns the branch that this world writes.
 func (w *world) ownBranch() *restore.Cluster {
+	synctest.Wait() // A round that is due now would add a manifest between the list and the status.
 	c := w.cluster()
 	own, _ := archive.ParseEntry(w.status().Manifest)
 	i := slices.IndexFunc(c.Branches, func(b archive.Branch) bool { return b.Last() == own })
