@@ -19,6 +19,9 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
+// warningPause is the time to read a warning on a terminal, and to press Ctrl-C.
+const warningPause = 15 * time.Second
+
 // dirFlags are the flags of import that apply to data directories, and mostly to running servers too.
 type dirFlags struct {
 	drop                       []string
@@ -153,6 +156,9 @@ func importDirs(s streams, t *target, opts dirimport.Options) error {
 
 	opts.Server = importServer(node)
 	opts.Out, opts.Err = s.out, aboveBar{s.err}
+	if isTerminal(s.err) {
+		opts.Pause = warningPause
+	}
 	opts.Progress = func(total int64) (func(int64), func()) {
 		return showCount(s, total, "samples")
 	}

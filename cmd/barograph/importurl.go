@@ -53,7 +53,7 @@ func (f *urlFlags) options(address string) (*urlsource.Options, error) {
 		return nil, err
 	}
 	return &urlsource.Options{
-		URL: client.URL, Client: client.HTTP,
+		URL: client.URL, Client: client.HTTP, Tenant: f.source.tenant,
 		Selectors: selectors, KeepExternalLabels: f.keepExternal, BytesPerSecond: int64(f.rate),
 	}, nil
 }

@@ -22,6 +22,9 @@
 // The state of Prometheus' alerts is sent before the samples. Metadata, exemplars and the catalogs of snapshots follow
 // them. Data that cannot be read or is rejected does not stop the import: it is listed in the error at the end.
 //
+// An import from a running server also reads what the target already has: to warn if both have scraped the same time (overlap.go),
+// and to undo VictoriaMetrics' rounding where the two meet (seam.go).
+//
 // Nothing is written to the directories. Large write-ahead logs of Prometheus, and Barograph stores whose labels are
 // changed, are sorted through a temporary file. So is each day of a running server (url.go), and so are the old samples of a text
 // import (text.go).

@@ -40,6 +40,8 @@ type importer struct {
 	snapshots  []*catalog.Snapshot
 	catalogs   []*catalog.Catalog
 	source     *urlsource.Source // nil unless the samples come from a running server
+	seam       *seam             // nil unless that is VictoriaMetrics, and the user may read the server's own samples
+	dips       *dips             // nil unless that is VictoriaMetrics
 
 	client *bulk.Client // nil if the server accepts only remote write
 	target bulk.Target
@@ -231,6 +233,13 @@ func (im *importer) sendSamples(ctx context.Context, extents []extent) error {
 	if im.source != nil && im.source.Duplicates() > 0 {
 		fmt.Fprintf(im.Out, "The source has several samples for some timestamps. One of each is kept, and %d are left out.\n", im.source.Duplicates())
 	}
+	if im.seam != nil && im.seam.restored > 0 {
+		fmt.Fprintf(im.Out, "VictoriaMetrics has rounded the values of %s. They have the exact values of the adjacent samples in Barograph.\n",
+			counted(im.seam.restored, "sample"))
+	}
+	if im.dips != nil && im.dips.total > 0 {
+		im.warn("%s", im.dips)
+	}
 	if im.source != nil && err == nil && result.Samples == 0 && len(result.Rejected) == 0 && im.Resume == nil {
 		im.warn("the source has returned no samples; check --match, --start, --end and --source.tenant")
 	}
@@ -245,9 +254,19 @@ func (im *importer) sendSamples(ctx context.Context, extents []extent) error {
 
 // sendRange returns when the server has acknowledged the series of a time range.
 func (im *importer) sendRange(ctx context.Context, to sender, span series.Span, progress func(samples int64)) error {
+	if im.seam != nil {
+		defer im.seam.begin(ctx, span)()
+	}
 	err := merge(im.read(ctx, span), im.mixed, func(s chunk.Series) (err error) {
 		defer progress(chunk.CountSamples(s.Chunks))
-		if s.Chunks, err = compact(s.Chunks); err == nil {
+		s.Chunks, err = compact(s.Chunks)
+		if err == nil && im.seam != nil {
+			s.Chunks, err = im.seam.restore(s)
+		}
+		if err == nil && im.dips != nil {
+			err = im.dips.count(s)
+		}
+		if err == nil {
 			if err = to.Add(s); !errors.Is(err, chunk.ErrCorrupt) {
 				return err
 			}

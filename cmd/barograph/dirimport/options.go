@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"time"
 
 	"github.com/prometheus/prometheus/model/labels"
 
@@ -48,6 +49,9 @@ type Options struct {
 	// Progress is called once, with the estimated number of samples to read, or 0 if that is unknown. The import passes the samples that it has
 	// read to add, and calls end before it prints the result. Warnings may be printed in between. It may be nil.
 	Progress func(total int64) (add func(samples int64), end func())
+
+	// Pause is how long the import waits after it has warned that it will copy overlapping scrapes, so that the user can interrupt it.
+	Pause time.Duration
 
 	// BufferBytes limits the memory for the chunks that are read from Barograph stores at a time, and that for each sort.
 	// The default is 48 MiB.

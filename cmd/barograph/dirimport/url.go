@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"time"
 
+	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/barograph-db/barograph/cmd/barograph/spool"
@@ -13,6 +15,9 @@ import (
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
 )
+
+// ownSamplesTimeout is how long a read of the server's own samples is retried. The import can do without them.
+const ownSamplesTimeout = 30 * time.Second
 
 // openSource connects to the running server, and says what will be left out. It returns the time range to copy.
 func (im *importer) openSource(ctx context.Context) ([]extent, error) {
@@ -39,7 +44,26 @@ func (im *importer) openSource(ctx context.Context) ([]extent, error) {
 	if span.Mint > span.Maxt {
 		return nil, nil
 	}
+
+	if im.source.IsVictoriaMetrics() {
+		im.dips = &dips{byMetric: map[string]int64{}}
+	}
+	if err := im.readOwnSamples(ctx, span); err != nil {
+		im.warn("cannot check whether the imported samples overlap with those in Barograph: %v", err)
+	}
 	return []extent{{Span: span}}, nil
+}
+
+// readOwnSamples prepares for the place where the imported samples meet those that the server already has.
+func (im *importer) readOwnSamples(ctx context.Context, span series.Span) error {
+	server, err := urlsource.Open(ctx, urlsource.Options{URL: im.Server.URL, Client: im.Server.Client, RetryTimeout: ownSamplesTimeout})
+	if err != nil {
+		return err
+	}
+	if im.source.IsVictoriaMetrics() {
+		im.seam = &seam{im: im, server: server, readAhead: true}
+	}
+	return im.warnOfOverlap(ctx, server, span)
 }
 
 // reportTooOld counts it as a loss if the source has samples from before the server's retention.
@@ -88,14 +112,25 @@ func (im *importer) whileSourceHasSamples(ctx context.Context, days []series.Spa
 
 // readSource returns the series that the running server has in a time range. It yields none until it has them all.
 func (im *importer) readSource(ctx context.Context, span series.Span) run {
+	relabel := im.relabelPrometheus(ctx)
+	return im.readServer(ctx, im.source, span, func(ls labels.Labels) (labels.Labels, error) {
+		if im.seam != nil {
+			im.seam.expect(ls.Get(model.MetricNameLabel))
+		}
+		return relabel(ls)
+	})
+}
+
+// readServer reads a time range from a server, and sorts its series.
+func (im *importer) readServer(ctx context.Context, from *urlsource.Source, span series.Span, relabel func(labels.Labels) (labels.Labels, error)) run {
 	return flatten(func(each func([]chunk.Series) error) (err error) {
 		sp := spool.New(im.BufferBytes)
 		defer func() { err = errors.Join(err, sp.Close()) }()
-		sorter, relabel := newSorter(sp), im.relabelPrometheus(ctx)
+		sorter := newSorter(sp)
 
 		var pending []chunk.Series
 		pendingBytes := 0
-		err = im.source.Read(ctx, span, func(ls labels.Labels, chunks []chunk.Chunk) error {
+		err = from.Read(ctx, span, func(ls labels.Labels, chunks []chunk.Chunk) error {
 			ls, err := relabel(ls)
 			if err != nil {
 				return err

@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"regexp"
 	"time"
+
+	"github.com/barograph-db/barograph/cmd/barograph/victoria"
 )
 
 var (
@@ -37,7 +39,7 @@ func (e *statusError) Error() string {
 
 // Servers report their limits with various statuses, so only the text tells.
 var (
-	limitText  = regexp.MustCompile(`(?i)exceed|limit|too (many|large|long|much)|more than|not enough memory`)
+	limitText  = regexp.MustCompile(`(?i)exceed|limit|too (many|large|long|much)|(more|larger) than|not enough memory|ResourceExhausted`)
 	seriesText = regexp.MustCompile(`(?i)(number of|too many|matching|max\w*)[ -](\w+ )?(time)?series`)
 )
 
@@ -70,8 +72,10 @@ func remedyFor(err error) remedy {
 }
 
 func (e *statusError) remedy() remedy {
-	exceeds := limitText.MatchString(e.text)
+	exceeds := e.status == http.StatusRequestEntityTooLarge || limitText.MatchString(e.text)
 	switch {
+	case victoria.IsDenial(e):
+		return giveUp
 	case e.status == http.StatusUnauthorized, e.status == http.StatusForbidden, e.status == http.StatusNotFound:
 		return giveUp
 	case e.status == http.StatusTooManyRequests:

@@ -13,8 +13,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// findExternalLabels arranges for the source's external labels to be removed. Mimir and Cortex have none, and no configuration to
-// ask for.
+// findExternalLabels asks the source for its external labels. Mimir and Cortex have none, and no configuration to ask for.
 func (s *Source) findExternalLabels(ctx context.Context) error {
 	var status struct{ YAML string }
 	err := s.getData(ctx, "/api/v1/status/config", nil, &status)
@@ -37,20 +36,26 @@ func (s *Source) findExternalLabels(ctx context.Context) error {
 	maps.DeleteFunc(external, func(_, value string) bool { return value == "" })
 	s.external = labels.FromMap(external)
 
-	var stored []string
-	if len(external) > 0 {
-		if err := s.getData(ctx, "/api/v1/labels", nil, &stored); err != nil {
-			return err
-		}
+	if len(external) == 0 {
+		return nil
 	}
-	for _, name := range slices.Sorted(maps.Keys(external)) {
+	return s.getData(ctx, "/api/v1/labels", nil, &s.labelNames)
+}
+
+// selectionsOf returns the selections for some selectors, from whose series the external labels are removed.
+func (s *Source) selectionsOf(selectors [][]*labels.Matcher) []selection {
+	var all []selection
+	for _, matchers := range selectors {
+		all = append(all, selection{matchers: matchers})
+	}
+	s.external.Range(func(external labels.Label) {
 		var next []selection
-		for _, sel := range s.selections {
-			next = append(next, sel.separate(labels.Label{Name: name, Value: external[name]}, slices.Contains(stored, name))...)
+		for _, sel := range all {
+			next = append(next, sel.separate(external, slices.Contains(s.labelNames, external.Name))...)
 		}
-		s.selections = next
-	}
-	return nil
+		all = next
+	})
+	return all
 }
 
 // separate marks an external label for removal. If some series have a label of that name themselves, a response does not show

@@ -40,6 +40,8 @@ type fake struct {
 	// samplesOnly makes it respond as Cortex does.
 	samplesOnly           bool
 	maxSeries, maxSamples int
+	// maxBytes, if set, is the size above which it responds with 413, as the query-frontend of Mimir does.
+	maxBytes int
 	// respond may send a response of remote read in another way.
 	respond  func(w http.ResponseWriter, body []byte)
 	requests atomic.Int64
@@ -113,6 +115,10 @@ func (f *fake) serveRead(w http.ResponseWriter, r *http.Request) {
 	} else {
 		w.Header().Set("Content-Type", "application/x-streamed-protobuf; proto=prometheus.ChunkedReadResponse")
 		body = framesOf(found)
+	}
+	if f.maxBytes > 0 && len(body) > f.maxBytes {
+		w.WriteHeader(http.StatusRequestEntityTooLarge)
+		return
 	}
 	if f.respond != nil && len(found) > 0 {
 		f.respond(w, body)

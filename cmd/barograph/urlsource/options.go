@@ -15,6 +15,8 @@ type Options struct {
 	// URL is the prefix of the source's /api/v1. It has no credentials.
 	URL    *url.URL
 	Client *http.Client
+	// Tenant is the one that Client sends in the header X-Scope-OrgID, if any.
+	Tenant string
 
 	// Selectors choose the series. By default these are all that have a metric name.
 	Selectors [][]*labels.Matcher

@@ -29,6 +29,8 @@ type selection struct {
 	matchers []*labels.Matcher
 	// external are the names of the labels that the source adds to all of these series.
 	external []string
+	// guessed are the boundaries at which the selection was divided without a list of its values.
+	guessed []string
 }
 
 // String returns the selector.
@@ -48,7 +50,8 @@ func selector(matchers []*labels.Matcher) string {
 
 // with returns the selection narrowed by a matcher.
 func (s selection) with(m *labels.Matcher) selection {
-	return selection{matchers: append(slices.Clip(s.matchers), m), external: s.external}
+	s.matchers = append(slices.Clip(s.matchers), m)
+	return s
 }
 
 // admits reports whether a series of the selection may have this value of a label.
@@ -63,7 +66,7 @@ func (s *Source) halves(ctx context.Context, sel selection, span series.Span) ([
 	if len(s.selections) >= maxSelections {
 		return nil, fmt.Errorf("it has %d parts already", maxSelections)
 	}
-	names, err := s.list(ctx, "/api/v1/labels", sel, span)
+	names, _, err := s.list(ctx, "/api/v1/labels", sel, span)
 	if err != nil {
 		return nil, err
 	}
@@ -73,40 +76,104 @@ func (s *Source) halves(ctx context.Context, sel selection, span series.Span) ([
 	names = slices.DeleteFunc(names, func(name string) bool {
 		return slices.Contains(preferred, name) || !model.LegacyValidation.IsValidLabelName(name)
 	})
+
+	// VictoriaMetrics cuts off a long list without saying so. That matters for a list of all series, whose values may then all
+	// lie outside the selection.
+	var longest struct {
+		name   string
+		values []string
+	}
 	for _, name := range slices.Concat(preferred, names) {
-		values, err := s.list(ctx, "/api/v1/label/"+name+"/values", sel, span)
+		values, filtered, err := s.list(ctx, "/api/v1/label/"+name+"/values", sel, span)
 		if err != nil {
 			return nil, err
 		}
-		values = slices.DeleteFunc(values, func(value string) bool { return !canDivide(value) || !sel.admits(name, value) })
-		slices.Sort(values)
-		values = slices.Compact(values)
-		if len(values) < 2 {
-			continue
+		values = slices.DeleteFunc(values, func(value string) bool { return !canDivide(value) })
+		if halves := sel.divideAtMedian(name, values); halves != nil {
+			return halves, nil
 		}
-
-		middle := len(values) / 2
-		pattern, ok := patternBelow(values[middle-1], values[middle])
-		if !ok {
-			continue
+		if !filtered && len(values) > len(longest.values) {
+			longest.name, longest.values = name, values
 		}
-		return []selection{
-			sel.with(labels.MustNewMatcher(labels.MatchRegexp, name, pattern)),
-			sel.with(labels.MustNewMatcher(labels.MatchNotRegexp, name, pattern)),
-		}, nil
 	}
-	return nil, nil
+	if len(longest.values) < 2 || !s.IsVictoriaMetrics() {
+		return nil, nil
+	}
+	return sel.divideByPrefix(longest.name, longest.values), nil
 }
 
-// list returns label names or values. If the selection exceeds a limit there too, it returns those of all series.
-func (s *Source) list(ctx context.Context, path string, sel selection, span series.Span) (all []string, err error) {
-	params := url.Values{"start": {seconds(span.Mint)}, "end": {seconds(span.Maxt)}, "match[]": {sel.String()}}
+// divideAtMedian divides a selection at the median of those values of a label that it admits. It returns nil for fewer than two.
+func (s selection) divideAtMedian(name string, values []string) []selection {
+	values = slices.DeleteFunc(slices.Clone(values), func(value string) bool { return !s.admits(name, value) })
+	slices.Sort(values)
+	values = slices.Compact(values)
+	if len(values) < 2 {
+		return nil
+	}
+
+	middle := len(values) / 2
+	pattern, ok := patternBelow(values[middle-1], values[middle])
+	if !ok {
+		return nil
+	}
+	return []selection{
+		s.with(labels.MustNewMatcher(labels.MatchRegexp, name, pattern)),
+		s.with(labels.MustNewMatcher(labels.MatchNotRegexp, name, pattern)),
+	}
+}
+
+// divideByPrefix divides a selection by a label whose list of values is cut off. In place of the missing values it takes the
+// prefixes of the last listed one, and of earlier guesses, followed by any letter or digit. Guesses are no longer than that value.
+func (s selection) divideByPrefix(name string, listed []string) []selection {
+	const characters = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
+	last := slices.Max(listed)
+
+	var guesses []string
+	for _, known := range append([]string{last}, s.guessed...) {
+		for end := range known + "." { // The added character makes the whole string a prefix too.
+			if end >= len(last) {
+				break
+			}
+			for _, c := range characters {
+				if guess := known[:end] + string(c); s.admits(name, guess) {
+					guesses = append(guesses, guess)
+				}
+			}
+		}
+	}
+
+	halves := s.divideAtMedian(name, guesses)
+	if halves == nil {
+		return nil
+	}
+
+	// Each half keeps its first guess, to whose prefix later divisions add characters.
+	slices.Sort(guesses)
+	for i, half := range halves {
+		first := slices.IndexFunc(guesses, func(guess string) bool { return half.admits(name, guess) })
+		halves[i].guessed = append(slices.Clip(s.guessed), guesses[first])
+	}
+	return halves
+}
+
+// list returns label names or values. If the selection exceeds a limit there too, it returns those of all series, and filtered
+// is false.
+func (s *Source) list(ctx context.Context, path string, sel selection, span series.Span) (all []string, filtered bool, err error) {
+	params := url.Values{"start": {seconds(span.Mint)}, "end": {seconds(span.Maxt)}}
+	if s.IsVictoriaMetrics() {
+		params = s.victoriaRange(span)
+	}
+	if params == nil {
+		return nil, true, nil
+	}
+
+	params.Set("match[]", sel.String())
 	if err = s.getData(ctx, path, params, &all); err == nil || ctx.Err() != nil {
-		return all, err
+		return all, true, err
 	}
 	params.Del("match[]")
 	err = s.getData(ctx, path, params, &all)
-	return all, err
+	return all, false, err
 }
 
 // canDivide reports whether a value can be the source of a boundary.

@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/barograph-db/barograph/cmd/barograph/promdata"
+	"github.com/barograph-db/barograph/cmd/barograph/victoria"
 	"github.com/barograph-db/barograph/storage/backoff"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
@@ -50,6 +51,10 @@ type Source struct {
 	fetch    func(context.Context, query, Visitor) error
 	protocol string
 	external labels.Labels // those that are removed
+	// labelNames are those of the stored series. They are known only if there are external labels.
+	labelNames []string
+	// retention is set if the source refuses older times.
+	retention victoria.Retention
 
 	selections []selection
 	window     int64
@@ -71,10 +76,11 @@ func Open(ctx context.Context, opts Options) (*Source, error) {
 	opts.URL = &prefix
 
 	s := &Source{opts: opts, window: maxWindow, retryTimeout: min(startupTimeout, opts.RetryTimeout)}
-	for _, matchers := range opts.Selectors {
-		s.selections = append(s.selections, selection{matchers: matchers})
+	err := s.detect(ctx)
+	if err == nil && s.IsVictoriaMetrics() {
+		err = s.prepareVictoria(ctx)
 	}
-	if err := s.detect(ctx); err != nil {
+	if err != nil {
 		return nil, fmt.Errorf("the source %s: %w", opts.URL.Redacted(), err)
 	}
 
@@ -90,16 +96,38 @@ func Open(ctx context.Context, opts Options) (*Source, error) {
 			return nil, fmt.Errorf("read the external labels of the source (--keep-external-labels skips this): %w", err)
 		}
 	}
+	s.selections = s.selectionsOf(opts.Selectors)
 	return s, nil
 }
 
-// detect chooses the protocol, by asking for a series that does not exist.
+// Only returns a Source that reads other series from the same server. The two must not be used at the same time.
+func (s *Source) Only(selectors ...[]*labels.Matcher) *Source {
+	other := *s
+	other.opts.Selectors, other.selections, other.window = selectors, s.selectionsOf(selectors), maxWindow
+	other.fetch = other.read
+	if s.IsVictoriaMetrics() {
+		other.fetch = other.export
+	}
+	return &other
+}
+
+// IsVictoriaMetrics reports whether the source is read by the export API of VictoriaMetrics.
+func (s *Source) IsVictoriaMetrics() bool { return s.protocol == exportAPI }
+
+// probeAt returns a query for a series that does not exist.
+func probeAt(t int64) query {
+	name := labels.MustNewMatcher(labels.MatchEqual, nameLabel, "barograph_import_probe")
+	return query{matchers: []*labels.Matcher{name}, span: series.Span{Mint: t - 1, Maxt: t}}
+}
+
+func ignoreSeries(labels.Labels, []chunk.Chunk) error { return nil }
+
+// detect chooses the protocol.
 func (s *Source) detect(ctx context.Context) error {
-	now := time.Now().UnixMilli()
-	nothing := query{matchers: []*labels.Matcher{labels.MustNewMatcher(labels.MatchEqual, nameLabel, "barograph_import_probe")}, span: series.Span{Mint: now - 1, Maxt: now}}
+	nothing := probeAt(time.Now().UnixMilli())
 	try := func(name string, fetch func(context.Context, query, Visitor) error) error {
 		s.protocol, s.fetch = name, fetch
-		return s.retrying(ctx, func() error { return fetch(ctx, nothing, func(labels.Labels, []chunk.Chunk) error { return nil }) })
+		return s.retrying(ctx, func() error { return fetch(ctx, nothing, ignoreSeries) })
 	}
 
 	readErr := try(remoteRead, s.read)
@@ -107,7 +135,7 @@ func (s *Source) detect(ctx context.Context) error {
 		return readErr
 	}
 	exportErr := try(exportAPI, s.export)
-	if exportErr == nil || errors.Is(exportErr, errUnframed) {
+	if exportErr == nil || errors.Is(exportErr, errUnframed) || isOutage(exportErr) {
 		return exportErr
 	}
 
@@ -119,6 +147,12 @@ func (s *Source) detect(ctx context.Context) error {
 	}
 	return fmt.Errorf("it has neither remote read nor the export API of VictoriaMetrics. Give the URL as Grafana has it: that of Mimir or Cortex "+
 		"ends in /prometheus, and that of a VictoriaMetrics cluster in /select/TENANT/prometheus\n  %s: %w\n  %s: %w", readPath, readErr, exportPath, exportErr)
+}
+
+// isOutage reports whether the endpoint of a failed request exists, but cannot serve it now, as when a vmstorage is down.
+func isOutage(err error) bool {
+	refusal, refused := errors.AsType[*statusError](err)
+	return refused && (refusal.status >= http.StatusInternalServerError || strings.Contains(refusal.text, "vmstorage"))
 }
 
 // String says how the source is read.
@@ -136,8 +170,8 @@ var errFound = permanentError{errors.New("there are samples")}
 // HasSamples reports whether the source has any samples in a time range. It fails if the source refuses a range that long.
 func (s *Source) HasSamples(ctx context.Context, span series.Span) (bool, error) {
 	probe := s.readsAny
-	if s.protocol == exportAPI {
-		probe = s.indexHasSeries
+	if s.IsVictoriaMetrics() {
+		probe = s.victoriaHasSamples
 	}
 	for _, matchers := range s.opts.Selectors {
 		if some, err := probe(ctx, matchers, span); some || err != nil {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"slices"
 	"strconv"
 	"sync/atomic"
 	"testing"
@@ -194,5 +195,42 @@ func TestPatternSplitsValuesInOrder(t *testing.T) {
 				require.Equal(t, value <= lower, below.Matches(value), "%q against %q and %q: %s", value, lower, upper, pattern)
 			}
 		}
+	}
+}
+
+func TestRequestIsDividedAt413(t *testing.T) {
+	f := newFake(2, 10)
+	f.maxBytes = 2000
+	s, err := f.open(t, Options{})
+	require.NoError(t, err)
+	f.requireAll(t, s)
+}
+
+// Only the first values are listed. The guesses must separate the others, and end at a value that has too many series itself.
+func TestDivisionByPrefix(t *testing.T) {
+	const fitting, maxDivisions = 10, 2000
+	var values []string
+	for i := range 300 {
+		values = append(values, fmt.Sprintf("web-%03d", i))
+	}
+	listed := values[:fitting]
+
+	divisions := 0
+	for todo := []selection{{}}; len(todo) > 0; todo = todo[1:] {
+		admitted := slices.DeleteFunc(slices.Clone(values), func(value string) bool { return !todo[0].admits("pod", value) })
+		if len(admitted) <= fitting {
+			continue
+		}
+		halves := todo[0].divideByPrefix("pod", listed)
+		require.NotNil(t, halves, "%v", admitted)
+		todo = append(todo, halves...)
+		divisions++
+		require.Less(t, divisions, maxDivisions)
+	}
+
+	sel := selection{}
+	for halves := []selection{sel}; halves != nil; halves = sel.divideByPrefix("pod", listed) {
+		sel = halves[slices.IndexFunc(halves, func(half selection) bool { return half.admits("pod", "web-123") })]
+		require.Less(t, len(sel.matchers), 100)
 	}
 }

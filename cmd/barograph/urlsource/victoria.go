@@ -11,13 +11,16 @@ import (
 	"math"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/value"
 
+	"github.com/barograph-db/barograph/cmd/barograph/victoria"
 	"github.com/barograph-db/barograph/storage/excerpt"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -30,6 +33,8 @@ const (
 	rowsPerLine = 10_000
 	// maxLineBytes leaves room for that many values of 300 digits, since exponents are written out.
 	maxLineBytes = 4 << 20
+	// retentionMargin is the history that is left out at the end of the retention, if the source refuses older times.
+	retentionMargin = time.Minute
 )
 
 var (
@@ -37,15 +42,45 @@ var (
 	errBadLine  = errors.New("it is not a series of an export")
 )
 
+// prepareVictoria checks the tenant, and finds out whether the source refuses old times.
+func (s *Source) prepareVictoria(ctx context.Context) error {
+	confirmed, err := victoria.CheckTenant(s.opts.URL, s.opts.Tenant)
+	if err != nil {
+		return err
+	}
+	if !confirmed {
+		s.opts.Warn("VictoriaMetrics ignores --source.tenant; unless a proxy routes by it, use a URL that ends in /select/TENANT/prometheus")
+	}
+
+	s.retention, err = victoria.FindRetention(time.Now(), func(t int64) error {
+		return s.retrying(ctx, func() error { return s.export(ctx, probeAt(t), ignoreSeries) })
+	})
+	return err
+}
+
+// victoriaRange returns the parameters for a time range, or nil if the source would refuse all of it. Exports and lookups must use
+// the same range, or an export may exceed a limit for series that no lookup shows.
+func (s *Source) victoriaRange(span series.Span) url.Values {
+	span.Mint = max(span.Mint, s.retention.Oldest(time.Now(), retentionMargin), 0)
+	if span.Mint > span.Maxt {
+		return nil
+	}
+
+	// The index lacks a series that begins at the midnight at which a range ends, and an interval of deduplication ends at
+	// midnight too. So the range is a millisecond longer, and the caller clips the samples.
+	return url.Values{"start": {victoria.Timestamp(span.Mint)}, "end": {victoria.Timestamp(span.Maxt + 1)}}
+}
+
 // export makes one request to VictoriaMetrics. It must not set reduce_mem_usage: in release 1.79, such a request corrupts the
 // samples of other exports that run at the same time.
 func (s *Source) export(ctx context.Context, q query, visit Visitor) error {
-	// Its times are floats, which may be rounded to the neighbouring millisecond. The caller clips the samples.
-	const slack = 1
-	form := url.Values{
-		"match[]": {selector(q.matchers)}, "start": {seconds(max(q.span.Mint-slack, 0))}, "end": {seconds(q.span.Maxt + slack)},
-		"max_rows_per_line": {strconv.Itoa(rowsPerLine)}, "deny_partial_response": {"1"},
+	form := s.victoriaRange(q.span)
+	if form == nil {
+		return nil
 	}
+	form.Set("match[]", selector(q.matchers))
+	form.Set("max_rows_per_line", strconv.Itoa(rowsPerLine))
+	form.Set("deny_partial_response", "1")
 
 	header := http.Header{"Content-Type": {"application/x-www-form-urlencoded"}, "Accept-Encoding": {"gzip"}}
 	return s.do(ctx, request{path: exportPath, header: header, body: []byte(form.Encode())}, func(h http.Header, from io.Reader) error {
@@ -56,16 +91,13 @@ func (s *Source) export(ctx context.Context, q query, visit Visitor) error {
 	})
 }
 
-// indexHasSeries reports whether VictoriaMetrics lists a series for a time range, within the ten years before its end. An export of
-// such a range would read all of it before it responds.
-func (s *Source) indexHasSeries(ctx context.Context, matchers []*labels.Matcher, span series.Span) (bool, error) {
+// victoriaHasSamples reports whether VictoriaMetrics has samples in a time range, within the ten years before its end.
+func (s *Source) victoriaHasSamples(ctx context.Context, matchers []*labels.Matcher, span series.Span) (bool, error) {
 	// For more than 40 days, it uses an index that knows no times.
 	const step, searched = 32 * maxWindow, 10 * 365 * maxWindow
 	for end := span.Maxt; end >= max(span.Mint, span.Maxt-searched); end -= step {
-		params := url.Values{"match[]": {selector(matchers)}, "start": {seconds(max(span.Mint, end-step+1))}, "end": {seconds(end)}, "limit": {"1"}}
-		var found []struct{}
-		err := s.getData(ctx, "/api/v1/series", params, &found)
-		if len(found) > 0 || errors.Is(err, errTooLarge) || err != nil && remedyFor(err) == divideSeries {
+		found, err := s.stepHasSamples(ctx, matchers, series.Span{Mint: max(span.Mint, end-step+1), Maxt: end})
+		if found || errors.Is(err, errTooLarge) || err != nil && remedyFor(err) == divideSeries {
 			return true, nil
 		}
 		if err != nil {
@@ -73,6 +105,30 @@ func (s *Source) indexHasSeries(ctx context.Context, matchers []*labels.Matcher,
 		}
 	}
 	return false, nil
+}
+
+// stepHasSamples asks the index first, because an export of a long range reads all of it before it responds.
+func (s *Source) stepHasSamples(ctx context.Context, matchers []*labels.Matcher, span series.Span) (bool, error) {
+	params := s.victoriaRange(span)
+	if params == nil {
+		return false, nil
+	}
+	params.Set("match[]", selector(matchers))
+	params.Set("limit", "1")
+	var listed []map[string]string
+	if err := s.getData(ctx, "/api/v1/series", params, &listed); err != nil || len(listed) == 0 {
+		return false, err
+	}
+
+	// The index outlives the samples, and has no days with -disablePerDayIndex. Usually, the listed series confirms it.
+	one := slices.Clone(matchers)
+	for name, value := range listed[0] {
+		one = append(one, labels.MustNewMatcher(labels.MatchEqual, name, value))
+	}
+	if found, err := s.readsAny(ctx, one, span); found && err == nil {
+		return true, nil
+	}
+	return s.readsAny(ctx, matchers, span)
 }
 
 // decodeLines reads an export, which has a part of a series in each line.
