@@ -11,7 +11,6 @@ import (
 	"github.com/barograph-db/barograph/cmd/barograph/compare"
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/querier/selectors"
-	"github.com/barograph-db/barograph/ruler/rules"
 	"github.com/barograph-db/barograph/storage/textfile"
 )
 
@@ -36,7 +35,7 @@ func compareCommand(app *kingpin.Application) command {
 	clause.Flag("match", "Compare only the samples of the source's series that match this selector. Can be repeated.").PlaceHolder("SELECTOR").StringsVar(&f.match)
 	clause.Flag("label", "Label that the import has added to every series. Can be repeated.").PlaceHolder("NAME=VALUE").StringsVar(&f.labels)
 	clause.Flag("drop-label", "Label that the import has removed from every series. Can be repeated.").PlaceHolder("NAME").StringsVar(&f.drop)
-	clause.Flag("rules", "Rule file whose queries are compared too. Can be repeated.").PlaceHolder("FILE").StringsVar(&f.rules)
+	clause.Flag("rules", "Rule file, directory or glob whose queries are compared too. Can be repeated.").PlaceHolder("PATH").StringsVar(&f.rules)
 	clause.Flag("dashboard", "Grafana dashboard whose queries are compared too. Can be repeated.").PlaceHolder("FILE").StringsVar(&f.dashboards)
 	clause.Flag("points", "Number of instants at which each query is evaluated.").Default(fmt.Sprint(compare.DefaultPoints)).IntVar(&f.points)
 	clause.Flag("format", "Output format: text or json.").Default("text").EnumVar(&f.format, "text", "json")
@@ -117,15 +116,11 @@ func (f *compareFlags) options() (o compare.Options, err error) {
 // queries returns those of the rule files and dashboards.
 func (f *compareFlags) queries(p parser.Parser) (all []compare.Query, _ error) {
 	for _, path := range f.rules {
-		groups, err := readRuleFile(path, path, rules.Options{Parser: p})
+		queries, err := compare.ReadRules(path)
 		if err != nil {
 			return nil, fmt.Errorf("--rules: %w", err)
 		}
-		for _, g := range groups {
-			for i := range g.Rules {
-				all = append(all, compare.Query{Where: path + ": rule " + g.Rules[i].Name, Text: g.Rules[i].Query()})
-			}
-		}
+		all = append(all, queries...)
 	}
 
 	for _, path := range f.dashboards {
@@ -141,7 +136,7 @@ func (f *compareFlags) queries(p parser.Parser) (all []compare.Query, _ error) {
 			all = append(all, compare.Query{Where: path, Skipped: "the dashboard has no PromQL queries"})
 		}
 		for _, q := range queries {
-			query := compare.Query{Where: path + ": " + q.Where, Text: q.Text}
+			query := compare.Query{Where: path + ": " + q.Where, Text: q.Text, Graph: q.Graph}
 			if q.Err != nil {
 				query.Skipped = "skipped, because " + q.Err.Error()
 			}
@@ -156,5 +151,5 @@ func comparedServer(t *target) (compare.Server, error) {
 	if err != nil {
 		return compare.Server{}, err
 	}
-	return compare.Server{URL: client.URL, Client: client.HTTP}, nil
+	return compare.Server{URL: client.URL, Client: client.HTTP, Tenant: t.tenant}, nil
 }

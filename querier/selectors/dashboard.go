@@ -26,7 +26,8 @@ func InDashboard(text []byte, p parser.Parser) (uses []Use, skipped []string, er
 		return nil, nil, err
 	}
 	seen, numeric := map[[2]string]bool{}, numericVariables(dashboard)
-	visit(dashboard, "", func(where, query string) {
+	visit(dashboard, "", func(q Query) {
+		where, query := q.Where, q.Text
 		expr, err := p.ParseExpr(withoutVariables(query, numeric))
 		if err != nil {
 			skipped = append(skipped, where)
@@ -56,7 +57,8 @@ func decode(text []byte) (dashboard map[string]any, err error) {
 func DashboardReads(text []byte, parse func(string) (parser.Expr, error)) ([]Read, error) {
 	dashboard, err := decode(text)
 	all, numeric := map[Read]bool{}, numericVariables(dashboard)
-	visit(dashboard, "", func(_, query string) {
+	visit(dashboard, "", func(q Query) {
+		query := q.Text
 		var reads []Read
 		add := func(text string) bool {
 			expr, err := parse(text)
@@ -100,7 +102,7 @@ func forAnyValues(ms []*labels.Matcher) (general []*labels.Matcher) {
 }
 
 // visit calls found for each query in a part of a dashboard, with its variable or the nearest title above it.
-func visit(part any, title string, found func(where, query string)) {
+func visit(part any, title string, found func(Query)) {
 	switch part := part.(type) {
 	case []any:
 		for _, item := range part {
@@ -111,7 +113,8 @@ func visit(part any, title string, found func(where, query string)) {
 			title = own
 		}
 		if query, _ := part["expr"].(string); strings.TrimSpace(query) != "" {
-			found(fmt.Sprintf("panel %q", title), query)
+			instant := part["instant"] == true && part["range"] != true
+			found(Query{Where: fmt.Sprintf("panel %q", title), Text: query, Graph: !instant})
 		}
 		if name, ok := part["name"].(string); ok && part["type"] == "query" {
 			query, _ := part["query"].(string)
@@ -119,7 +122,7 @@ func visit(part any, title string, found func(where, query string)) {
 				query, _ = object["query"].(string)
 			}
 			if m := variableQuery.FindStringSubmatch(query); m != nil {
-				found(fmt.Sprintf("variable %q", name), m[1]+m[2]+m[3])
+				found(Query{Where: fmt.Sprintf("variable %q", name), Text: m[1] + m[2] + m[3]})
 			}
 		}
 		for _, key := range slices.Sorted(maps.Keys(part)) {

@@ -24,6 +24,8 @@ type Query struct {
 	// Text is PromQL without variables. If Err is set, it is the query as the dashboard has it.
 	Text string
 	Err  error
+	// Graph is set if Grafana evaluates it over a time range.
+	Graph bool
 }
 
 // DashboardQueries returns the distinct queries of a Grafana dashboard in a form that can be evaluated. Matchers with a variable
@@ -38,16 +40,18 @@ func DashboardQueries(text []byte, p parser.Parser) ([]Query, error) {
 	removeOtherDataSources(dashboard)
 
 	var queries []Query
-	seen := map[string]bool{}
-	visit(dashboard, "", func(where, query string) {
-		resolved, err := resolve(withoutVariables(withValues(query, values), numeric), p)
-		if err != nil {
-			resolved = query
+	seen := map[string]int{} // by text, the index in queries
+	visit(dashboard, "", func(q Query) {
+		var resolved string
+		if resolved, q.Err = resolve(withoutVariables(withValues(q.Text, values), numeric), p); q.Err == nil {
+			q.Text = resolved
 		}
-		if !seen[resolved] {
-			seen[resolved] = true
-			queries = append(queries, Query{Where: where, Text: resolved, Err: err})
+		if i, ok := seen[q.Text]; ok {
+			queries[i].Graph = queries[i].Graph || q.Graph
+			return
 		}
+		seen[q.Text] = len(queries)
+		queries = append(queries, q)
 	})
 	return queries, nil
 }

@@ -34,7 +34,20 @@ func TestDashboardQueries(t *testing.T) {
 			require.Error(t, queries[0].Err, query)
 			require.Equal(t, query, queries[0].Text)
 		} else {
-			require.Equal(t, Query{Where: `panel "P"`, Text: want}, queries[0])
+			require.Equal(t, Query{Where: `panel "P"`, Text: want, Graph: true}, queries[0])
 		}
 	}
+}
+
+func TestOnlyRangeQueriesAreGraphs(t *testing.T) {
+	queries, err := DashboardQueries([]byte(`{
+		"panels": [{"targets": [{"expr": "graph"}, {"expr": "table", "instant": true}, {"expr": "both", "instant": true, "range": true}]}],
+		"templating": {"list": [{"name": "v", "type": "query", "query": "query_result(variable)"}]}}`), parser.NewParser(parser.Options{}))
+	require.NoError(t, err)
+
+	isGraph := map[string]bool{}
+	for _, q := range queries {
+		isGraph[q.Text] = q.Graph
+	}
+	require.Equal(t, map[string]bool{"graph": true, "table": false, "both": true, "variable": false}, isGraph)
 }

@@ -11,11 +11,19 @@ import (
 	"github.com/prometheus/prometheus/promql/parser"
 )
 
-// question is a query at one instant.
+// A graph is compared over graphLength before each instant, at the step that $__interval has.
+const (
+	graphLength = hour
+	graphStep   = 5 * minute
+)
+
+// question is a query at one instant, or a graph that ends there.
 type question struct {
 	text string
 	expr parser.Expr
 	t    int64
+	// steps is the number of a graph's steps before t.
+	steps int64
 	// sourceDelay is added to t for the source.
 	sourceDelay int64
 	// change is applied to each selector for both servers.
@@ -29,6 +37,18 @@ func (q question) with(change func(selector) selector) question {
 	return q
 }
 
+// first returns the first evaluation time.
+func (q question) first() int64 { return q.t - q.steps*graphStep }
+
+// inputs returns what each selector reads.
+func (q question) inputs() []selection {
+	all := inputs(q.expr, q.t)
+	for i, first := range inputs(q.expr, q.first()) {
+		all[i].span.mint = first.span.mint
+	}
+	return all
+}
+
 // mismatch is how the answers of the servers to a question differ.
 type mismatch struct {
 	// series counts the series that differ without a reason. The first ones are described in examples.
@@ -39,19 +59,22 @@ type mismatch struct {
 	downsampled bool
 	// otherValues is set if the answers differ even when their labels are ignored.
 	otherValues bool
-	// onlyNaN counts those of the series that only Barograph returns, and whose value is NaN.
-	onlyNaN int64
+	// differing counts the points of those series, and onlyNaN the ones that only Barograph returns, and whose value is NaN.
+	differing, onlyNaN int64
+	deviation          deviation
+	// ranked is set if a slight difference of values can make the query choose other series. The deviation then ignores labels.
+	ranked bool
 }
 
 // ask compares the answers of both servers.
 func (c *comparison) ask(ctx context.Context, q question) (mismatch, error) {
 	// The selection serves only to find labels by which to divide the query.
 	read := selection{span: span{q.t, q.t}}
-	for _, in := range inputs(q.expr, q.t) {
+	for _, in := range q.inputs() {
 		read.selectors = append(read.selectors, in.selectors...)
 		read.span = span{min(read.span.mint, in.span.mint), max(read.span.maxt, in.span.maxt)}
 	}
-	m := mismatch{reasons: map[Reason]bool{}}
+	m := mismatch{reasons: map[Reason]bool{}, ranked: contains(q.expr, choosesAmongTies)}
 	err := c.askInParts(ctx, q, read, &m)
 	return m, err
 }
@@ -84,7 +107,10 @@ func (c *comparison) askOnce(ctx context.Context, q question, m *mismatch) error
 		if err != nil {
 			return result{}, err
 		}
-		return from.query(ctx, text, t)
+		if q.steps == 0 {
+			return from.query(ctx, text, t)
+		}
+		return from.queryRange(ctx, text, span{t - q.steps*graphStep, t}, graphStep)
 	}
 	source, err := answer(c.source, q, q.t+q.sourceDelay)
 	if err != nil {
@@ -96,22 +122,45 @@ func (c *comparison) askOnce(ctx context.Context, q question, m *mismatch) error
 	}
 
 	m.downsampled = m.downsampled || source.downsampled || barograph.downsampled
-	m.otherValues = m.otherValues || !slices.EqualFunc(sortedValues(source), sortedValues(barograph), near)
-	c.diffResults(source, barograph, m)
+	if q.steps == 0 {
+		m.series += c.diffResults(source, barograph, "", m)
+		return nil
+	}
+
+	// The examples come from the newest step that differs.
+	var series int64
+	for t := q.t; t >= q.first(); t -= graphStep {
+		want := source.filter(func(p sample) bool { return p.t == t+q.sourceDelay })
+		got := barograph.filter(func(p sample) bool { return p.t == t })
+		examples := m.examples
+		differing := c.diffResults(want, got, " at "+timeText(t), m)
+		if series > 0 {
+			m.examples = examples
+		}
+		series = max(series, differing)
+	}
+	m.series += series
 	return nil
 }
 
-func sortedValues(r result) []float64 {
-	values := make([]float64, len(r.series))
-	for i, s := range r.series {
+func sortedValues(all []resultSeries) []float64 {
+	values := make([]float64, len(all))
+	for i, s := range all {
 		values[i] = s.samples[0].v
 	}
 	slices.Sort(values)
 	return values
 }
 
-// diffResults adds the differences between two results to m.
-func (c *comparison) diffResults(source, barograph result, m *mismatch) {
+// diffResults adds the differences between two results of one instant to m, and returns the number of series that differ. when
+// ends each example.
+func (c *comparison) diffResults(source, barograph result, when string, m *mismatch) (series int64) {
+	want, got := sortedValues(source.series), sortedValues(barograph.series)
+	m.otherValues = m.otherValues || !slices.EqualFunc(want, got, near)
+	if m.ranked {
+		m.deviation.count(want, slices.DeleteFunc(got, math.IsNaN))
+	}
+
 	type sides struct{ source, barograph []resultSeries }
 	byIdentity := map[string]*sides{}
 	sidesOf := func(s resultSeries) *sides {
@@ -138,6 +187,8 @@ func (c *comparison) diffResults(source, barograph result, m *mismatch) {
 		both := byIdentity[key]
 		if len(both.source) == 0 && len(both.barograph) == 1 && both.barograph[0].samples[0].isNaN() {
 			m.onlyNaN++
+		} else if !m.ranked {
+			m.deviation.count(sortedValues(both.source), sortedValues(both.barograph))
 		}
 		v := c.diffSeries(both.source, both.barograph)
 		for _, reason := range v.reasons {
@@ -146,11 +197,13 @@ func (c *comparison) diffResults(source, barograph result, m *mismatch) {
 		if v.problem == "" {
 			continue
 		}
-		m.series++
+		series++
+		m.differing++
 		if len(m.examples) < maxExamples {
-			m.examples = append(m.examples, v.problem)
+			m.examples = append(m.examples, v.problem+when)
 		}
 	}
+	return series
 }
 
 // diffSeries compares the series of two results that have one identity.

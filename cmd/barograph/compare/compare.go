@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -15,10 +16,6 @@ import (
 )
 
 const (
-	// The source's oldest sample is searched in steps of searchStep, at most maxHistory before the end. The steps are short
-	// enough for VictoriaMetrics to use its daily index.
-	searchStep = 30 * day
-	maxHistory = 20 * 365 * day
 	// batchSize is the number of metrics or queries whose findings are collected, to be printed in order.
 	batchSize = 256
 	// nameBytes estimates the memory of a metric name without its text.
@@ -32,8 +29,10 @@ type comparison struct {
 	relabeling        relabeling
 	span              span
 	began             int64
-	printer           Printer
-	summary           Summary
+	// expiresUntil is the time up to which the source's retention may have removed samples that Barograph has.
+	expiresUntil int64
+	printer      Printer
+	summary      Summary
 }
 
 // Run compares the servers, and prints the findings. It returns an error if it could not finish. Whether the servers agree is in
@@ -46,6 +45,8 @@ func Run(ctx context.Context, opts Options, printer Printer) (Summary, error) {
 		source:    &server{Server: opts.Source, name: "the source"},
 		barograph: &server{Server: opts.Barograph, name: "Barograph"},
 		printer:   printer,
+
+		expiresUntil: math.MinInt64,
 	}
 	if err := c.prepare(ctx, now.UnixMilli()); err != nil {
 		return Summary{}, err
@@ -78,10 +79,9 @@ func (c *comparison) prepare(ctx context.Context, now int64) error {
 	c.began = now
 	c.relabeling = relabeling{set: c.opts.Labels, dropped: c.opts.DropLabels, external: c.source.externalLabels(ctx)}
 
-	c.span = span{c.opts.Start.UnixMilli(), c.opts.End.UnixMilli()}
+	c.span = c.source.allowed(span{c.opts.Start.UnixMilli(), c.opts.End.UnixMilli()})
 	if c.opts.Start.IsZero() {
-		var err error
-		if c.span.mint, err = c.findStart(ctx); err != nil {
+		if err := c.findStart(ctx); err != nil {
 			return err
 		}
 	}
@@ -89,43 +89,6 @@ func (c *comparison) prepare(ctx context.Context, now int64) error {
 		return fmt.Errorf("the start is after the end, %s; set --end to compare newer samples", timeText(c.span.maxt))
 	}
 	return nil
-}
-
-// findStart returns a time shortly before the source's oldest sample, as far as its index tells.
-func (c *comparison) findStart(ctx context.Context) (int64, error) {
-	hasSeries := func(over span) (found bool, _ error) {
-		err := c.source.lookUp(ctx, model.MetricNameLabel, selection{selectors: c.opts.Match, span: over}, func(string) error {
-			found = true
-			return nil
-		})
-		return found, err
-	}
-
-	// The source may have gaps of any length, so every step is tried, beginning with the oldest.
-	for mint := max(0, c.span.maxt-maxHistory); mint <= c.span.maxt; mint += searchStep {
-		oldest := span{mint, mint + searchStep - 1}.intersect(span{0, c.span.maxt})
-		found, err := hasSeries(oldest)
-		if err != nil {
-			return 0, err
-		}
-		if !found {
-			continue
-		}
-
-		for oldest.length() > second {
-			halves := oldest.halves()
-			if found, err = hasSeries(halves[0]); err != nil {
-				return 0, err
-			}
-			if found {
-				oldest = halves[0]
-			} else {
-				oldest = halves[1]
-			}
-		}
-		return oldest.mint - oldest.mint%second, nil
-	}
-	return 0, fmt.Errorf("the source has no series up to %s; check --end, --match and the tenant", timeText(c.span.maxt))
 }
 
 func (c *comparison) compareAll(ctx context.Context) error {
@@ -159,7 +122,10 @@ type metricDay struct {
 }
 
 func (c *comparison) compareDay(ctx context.Context, over span) error {
-	metrics, err := c.metricNames(ctx, selection{selectors: c.opts.Match, span: over})
+	if c.source.allowed(over).empty() { // The day has expired since the comparison began.
+		return nil
+	}
+	metrics, err := c.metricNames(ctx, selection{selectors: c.opts.Match, span: c.source.allowed(over)})
 	if isFatal(err) {
 		return err
 	}
@@ -182,6 +148,11 @@ func (c *comparison) compareDay(ctx context.Context, over span) error {
 }
 
 func (c *comparison) compareMetricDay(ctx context.Context, metric string, over span) (metricDay, error) {
+	over = c.source.allowed(over)
+	if over.empty() {
+		return metricDay{}, nil
+	}
+
 	var o outcome
 	err := c.compareMetric(ctx, metric, selection{selectors: forMetric(c.opts.Match, metric), span: over}, &o)
 	if isFatal(err) {
@@ -218,7 +189,7 @@ func (c *comparison) metricNames(ctx context.Context, s selection) ([]string, er
 	}
 
 	names, size := map[string]bool{}, 0
-	err := c.lookUpInBoth(ctx, model.MetricNameLabel, s, func(name string) error {
+	visit := func(name string) error {
 		if names[name] || !s.allows(model.MetricNameLabel, name) {
 			return nil
 		}
@@ -228,7 +199,11 @@ func (c *comparison) metricNames(ctx context.Context, s selection) ([]string, er
 			return fmt.Errorf("the metric names exceed %d MiB; compare some at a time with --match", maxNamesBytes>>20)
 		}
 		return nil
-	})
+	}
+	err := c.source.lookUpMetrics(ctx, s, visit)
+	if err == nil {
+		err = c.barograph.lookUpMetrics(ctx, c.inBarograph(s), visit)
+	}
 	return slices.Sorted(maps.Keys(names)), err
 }
 

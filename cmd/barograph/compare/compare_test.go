@@ -17,7 +17,10 @@ import (
 	"github.com/barograph-db/barograph/storage/coverage"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	retryBackoff.Max = retryBackoff.Initial // All attempts then take half a second.
+	goleak.VerifyTestMain(m)
+}
 
 // oneSeries answers as a server with one sample of the metric m. intercept may answer the queries for its count instead.
 func oneSeries(t *testing.T, intercept func(http.ResponseWriter) bool) Server {
@@ -67,6 +70,8 @@ func TestTemporaryFailuresAreRetried(t *testing.T) {
 			fmt.Fprint(w, `{"status":"success","data":{"result":[`)
 		case 3:
 			panic(http.ErrAbortHandler)
+		case 4:
+			http.Error(w, "a store is restarting", http.StatusInternalServerError)
 		default:
 			return false
 		}

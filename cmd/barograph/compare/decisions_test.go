@@ -41,7 +41,7 @@ func TestPartitionHasEachValueOnce(t *testing.T) {
 		for _, value := range known {
 			sampled.add(value)
 		}
-		parts := sampled.partition()
+		parts := sampled.partition(maxParts)
 
 		sizes := make([]int, len(parts))
 		for _, value := range append([]string{"unknown", "\x00"}, known...) {
@@ -124,4 +124,31 @@ func TestSeparable(t *testing.T) {
 	} {
 		require.Equal(t, want, separable(parse(t, query), "pod"), query)
 	}
+}
+
+func TestThresholdOperands(t *testing.T) {
+	for query, want := range map[string][]string{
+		"rate(a[1m]) > 1":                       {"rate(a[1m])"},
+		"(1 < rate(a[1m])) and rate(b[1m]) > 0": {"rate(a[1m])", "rate(b[1m])"},
+		"rate(a[1m]) > rate(b[1m])":             nil,
+		"up == 0":                               nil,
+		"max_over_time((rate(a[1m]) > 1)[1h:])": nil,
+	} {
+		var got []string
+		for _, operand := range thresholdOperands(parse(t, query)) {
+			got = append(got, operand.String())
+		}
+		require.Equal(t, want, got, query)
+	}
+}
+
+func TestDeviation(t *testing.T) {
+	var d deviation
+	d.count([]float64{100}, []float64{109})
+	d.count([]float64{0}, []float64{0})
+	d.count([]float64{100}, []float64{89})
+	d.count([]float64{math.Inf(1)}, []float64{1})
+	d.count([]float64{1}, nil)
+	d.count(nil, []float64{1})
+	require.Equal(t, deviation{points: 6, missing: 1, extra: 1, apart: 2}, d)
 }

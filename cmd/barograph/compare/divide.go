@@ -95,7 +95,7 @@ func (c *comparison) divide(ctx context.Context, s selection, usable func(label 
 			best = values
 		}
 	}
-	return best.partition(), nil
+	return best.partition(maxParts), nil
 }
 
 // dividesBetter reports whether a label with n values is a better choice than one with best values. A server matches each value
@@ -149,9 +149,9 @@ func (s *valueSample) admits(hash uint64) bool { return hash&(1<<s.level-1) == 0
 // estimate returns the approximate number of distinct values.
 func (s *valueSample) estimate() int { return len(s.values) << s.level }
 
-// partition returns matchers for consecutive ranges of values. Every series matches exactly one of them, whatever its value is,
+// partition returns matchers for up to n consecutive ranges of values. Every series matches exactly one of them, whatever its value is,
 // because each boundary is used once as it is and once negated.
-func (s *valueSample) partition() []selector {
+func (s *valueSample) partition(n int) []selector {
 	if len(s.values) < 2 {
 		return nil
 	}
@@ -161,7 +161,7 @@ func (s *valueSample) partition() []selector {
 	}
 	slices.Sort(sorted)
 
-	parts := make([]selector, min(maxParts, len(sorted)))
+	parts := make([]selector, min(n, len(sorted)))
 	for i := 1; i < len(parts); i++ {
 		below := valuerange.Below(sorted[i*len(sorted)/len(parts)])
 		parts[i-1] = append(parts[i-1], labels.MustNewMatcher(labels.MatchRegexp, s.label, below))

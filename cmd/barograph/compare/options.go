@@ -31,6 +31,8 @@ type Server struct {
 	URL *url.URL
 	// Client adds the credentials of this server.
 	Client *http.Client
+	// Tenant is the one that Client sends in the header X-Scope-OrgID, if any.
+	Tenant string
 }
 
 // Query is an expression of a rule or a dashboard.
@@ -38,6 +40,8 @@ type Query struct {
 	// Where names the file, and the rule or panel.
 	Where string
 	Text  string
+	// Graph is set for the range query of a panel, and Alert for the expression of an alerting rule.
+	Graph, Alert bool
 	// Skipped says why the query cannot be evaluated, if so. It is then reported as unchecked.
 	Skipped string
 }
@@ -65,7 +69,8 @@ type Options struct {
 
 func (o *Options) ensureDefaults(now time.Time) {
 	if o.End.IsZero() {
-		o.End = now.Add(-SettlingTime).Truncate(time.Second)
+		// VictoriaMetrics would keep a further sample of an interval of deduplication that the range cuts.
+		o.End = now.Add(-SettlingTime).Truncate(time.Minute)
 	}
 	if len(o.Match) == 0 {
 		o.Match = [][]*labels.Matcher{nil}

@@ -102,6 +102,9 @@ func (p *textPrinter) Print(f Finding) error {
 	if more := f.Series - int64(len(f.Examples)); more > 0 {
 		lines = append(lines, fmt.Sprintf("  and %d more series", more))
 	}
+	for _, advice := range f.Advice {
+		lines = append(lines, "  advice: "+advice)
+	}
 	return p.write(lines...)
 }
 

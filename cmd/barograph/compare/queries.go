@@ -1,6 +1,7 @@
 package compare
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -29,7 +30,7 @@ func instants(over span, n int) []int64 {
 	return times
 }
 
-// compareQuery compares a query at each instant, up to the first that fails. It returns one finding for each reason.
+// compareQuery compares a query or a graph at each instant, up to the first that fails. It returns one finding for each reason.
 func (c *comparison) compareQuery(ctx context.Context, query Query) ([]Finding, error) {
 	about := Finding{Status: Unchecked, Where: query.Where, Query: query.Text}
 	if query.Skipped != "" {
@@ -39,13 +40,33 @@ func (c *comparison) compareQuery(ctx context.Context, query Query) ([]Finding, 
 	expr, err := c.opts.Parser.ParseExpr(query.Text)
 	if err != nil {
 		about.Detail = err.Error()
+		if c.source.victoria {
+			about.Advice = []string{adviceOnSyntax}
+		}
 		return []Finding{about}, nil
 	}
 
+	findings, err := c.compareInstants(ctx, query, expr)
+	failed := slices.ContainsFunc(findings, func(f Finding) bool { return f.Status != Expected })
+	if err != nil || failed || !query.Alert || !c.source.victoria {
+		return findings, err
+	}
+	dead, err := c.compareOperands(ctx, query, expr)
+	return append(findings, dead...), err
+}
+
+// compareInstants compares a query that has been parsed.
+func (c *comparison) compareInstants(ctx context.Context, query Query, expr parser.Expr) ([]Finding, error) {
+	about := Finding{Status: Unchecked, Where: query.Where, Query: query.Text}
 	var findings []Finding
+	var engines divergence
 	for _, t := range instants(c.span, c.opts.Points) {
 		about.Time = utc(t)
-		q := question{text: query.Text, expr: expr, t: t, change: func(ms selector) selector { return ms }}
+		q := question{text: query.Text, expr: expr, t: t, change: unchanged}
+		if query.Graph && expr.Type() != parser.ValueTypeMatrix {
+			q.steps = min(graphLength-1, t-c.span.mint) / graphStep
+		}
+
 		m, v, err := c.compareAnswers(ctx, q)
 		switch {
 		case isFatal(err):
@@ -56,6 +77,8 @@ func (c *comparison) compareQuery(ctx context.Context, query Query) ([]Finding, 
 		case v.problem != "":
 			about.Status, about.Detail, about.Series, about.Examples = Unexplained, v.problem, m.series, m.examples
 			return append(findings, about), nil
+		case m.series == 0 || slices.Contains(v.reasons, MetricsQL):
+			engines.add(t, cmp.Or(v.rest, &m))
 		}
 
 		for _, reason := range v.reasons {
@@ -70,8 +93,15 @@ func (c *comparison) compareQuery(ctx context.Context, query Query) ([]Finding, 
 			findings = append(findings, f)
 		}
 	}
+
+	if engines.breaksQuery() {
+		findings = slices.DeleteFunc(findings, func(f Finding) bool { return f.Reason == MetricsQL })
+		findings = append(findings, engines.finding(query, expr))
+	}
 	return findings, nil
 }
+
+func unchanged(ms selector) selector { return ms }
 
 // spellingAdvice says how to change a query that selects a bound by a spelling that Barograph does not have.
 func spellingAdvice(expr parser.Expr) string {
@@ -109,11 +139,11 @@ func (c *comparison) compareAnswers(ctx context.Context, q question) (mismatch, 
 		read.differOutside = read.differOutside || data.problem != ""
 	}
 
-	reasons, err := c.explain(ctx, q, m, read)
-	if len(reasons) == 0 {
-		return m, verdict{problem: "the results differ, although both servers have the same samples; stale markers or the lookback period may differ"}, err
+	v, err := c.explain(ctx, q, m, read)
+	if len(v.reasons) == 0 {
+		v.problem = "the results differ, although both servers have the same samples; stale markers or the lookback period may differ"
 	}
-	return m, verdict{reasons: reasons}, err
+	return m, v, err
 }
 
 // inputEvidence describes the samples that a query reads, of which none is missing within the compared time range.
@@ -124,8 +154,8 @@ type inputEvidence struct {
 	differOutside bool
 }
 
-// explain returns the reasons for a mismatch, or nil if it finds none.
-func (c *comparison) explain(ctx context.Context, q question, m mismatch, read inputEvidence) ([]Reason, error) {
+// explain returns the reasons for a mismatch, if it finds any.
+func (c *comparison) explain(ctx context.Context, q question, m mismatch, read inputEvidence) (verdict, error) {
 	// Some causes can be removed from the query. The answers then have to agree, or to differ for a further reason.
 	var removed []Reason
 	for _, cause := range []struct {
@@ -138,22 +168,22 @@ func (c *comparison) explain(ctx context.Context, q question, m mismatch, read i
 		q = q.with(cause.remove)
 		rest, err := c.ask(ctx, q)
 		if err != nil {
-			return nil, err
+			return verdict{}, err
 		}
 		if rest.series != m.series || !slices.Equal(rest.examples, m.examples) {
 			removed = append(removed, cause.reason)
 		}
 		if rest.series == 0 {
-			return removed, nil
+			return verdict{reasons: removed}, nil
 		}
 		m = rest
 	}
 
 	reason, err := c.explainEvaluation(ctx, q, m, read)
 	if err != nil || reason == "" {
-		return nil, err
+		return verdict{}, err
 	}
-	return append(removed, reason), nil
+	return verdict{reasons: append(removed, reason), rest: &m}, nil
 }
 
 func withoutOwnMetrics(ms selector) selector {
@@ -185,12 +215,14 @@ func (c *comparison) explainEvaluation(ctx context.Context, q question, m mismat
 		return OutsideRange, nil
 	case m.downsampled:
 		return Downsampled, nil
-	case c.source.victoria && m.onlyNaN == m.series:
+	case c.source.victoria && m.onlyNaN == m.differing:
 		return NaNValues, nil
-	case c.source.victoria && contains(q.expr, differsInMetricsQL):
-		return MetricsQL, nil
+	case slices.Contains(read.reasons, Expired):
+		return Expired, nil
 	case !m.otherValues && contains(q.expr, choosesAmongTies):
 		return Ties, nil
+	case c.source.victoria && contains(q.expr, differsInMetricsQL):
+		return MetricsQL, nil
 	}
 
 	// For these reasons, the servers evaluate different samples although none is missing.
@@ -199,14 +231,19 @@ func (c *comparison) explainEvaluation(ctx context.Context, q question, m mismat
 			return reason, nil
 		}
 	}
+
+	// In a graph, VictoriaMetrics bridges the time between rare samples.
+	if c.source.victoria && q.steps > 0 {
+		return MetricsQL, nil
+	}
 	return "", nil
 }
 
 // compareInputs compares the samples that a query reads within a time range. It stops at the first problem.
 func (c *comparison) compareInputs(ctx context.Context, q question, within span) (verdict, error) {
 	reasons := map[Reason]bool{}
-	for _, in := range inputs(q.expr, q.t) {
-		for over := range in.span.intersect(within).days() {
+	for _, in := range q.inputs() {
+		for over := range c.source.allowed(in.span.intersect(within)).days() {
 			metrics, err := c.inputMetrics(ctx, selection{selectors: in.selectors, span: over})
 			if err != nil {
 				return verdict{}, err

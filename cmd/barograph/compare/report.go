@@ -20,6 +20,7 @@ const (
 	BoundSpelling       Reason = "bound-spelling"
 	Downsampled         Reason = "downsampled"
 	DuplicateTimestamps Reason = "duplicate-timestamps"
+	Expired             Reason = "expired"
 	ExternalLabels      Reason = "external-labels"
 	MergedSeries        Reason = "merged-series"
 	MetricsQL           Reason = "metricsql"
@@ -36,9 +37,10 @@ var explanations = map[Reason]string{
 	BoundSpelling:       `The servers spell le or quantile differently, such as "1" and "1.0".`,
 	Downsampled:         "The data is downsampled, so some results are estimates or have no value.",
 	DuplicateTimestamps: "The source has several samples with one timestamp, of which Barograph keeps one.",
+	Expired:             "The source's retention has removed its oldest samples since the import.",
 	ExternalLabels:      "The series in Barograph also have the source's external labels.",
 	MergedSeries:        "Several series in one server are a single series in the other.",
-	MetricsQL:           "VictoriaMetrics computes a different result from the same samples, as it does for rate and increase.",
+	MetricsQL:           "VictoriaMetrics computes rate, increase and some other functions in its own way. Most points differ by 10 % or less.",
 	NaNValues:           "VictoriaMetrics neither stores nor returns NaN values.",
 	OutsideRange:        "The query also reads samples outside the compared time range, and those differ.",
 	OwnMetrics:          "Only Barograph has its own metrics.",
@@ -95,6 +97,8 @@ type Finding struct {
 	Series   int64    `json:"series,omitempty"`
 	Detail   string   `json:"detail,omitempty"`
 	Examples []string `json:"examples,omitempty"`
+	// Advice has the likely causes, and what to do about them.
+	Advice []string `json:"advice,omitempty"`
 }
 
 // Summary is the result of a comparison.

@@ -7,16 +7,14 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-
-	"github.com/prometheus/prometheus/model/labels"
-
-	"github.com/barograph-db/barograph/storage/series"
 )
 
 // verdict is the result of a comparison: a problem, or else the reasons for any differences.
 type verdict struct {
 	problem string
 	reasons []Reason
+	// rest is how the answers to a query differ for the last of the reasons alone.
+	rest *mismatch
 }
 
 // history is the raw samples that one server has for one identity, ordered by time.
@@ -31,23 +29,15 @@ type history struct {
 // history returns the raw samples of some series of a metric.
 func (s *server) history(ctx context.Context, metric string, ts []*total, over span) (history, error) {
 	var h history
-	size, asked := 0, s.reach(over)
+	size := 0
 	for _, t := range ts {
-		// Servers disagree on whether a range includes its start, so it begins early and the result is cut.
-		query := fmt.Sprintf("%s[%dms]", series.SelectorText(selectorOf(metric, t.labels)), asked.length()+s.margin())
-		r, err := s.query(ctx, query, asked.maxt)
+		raw, err := s.samplesOf(ctx, metric, t, over)
 		if err != nil {
 			return h, err
 		}
-		h.width = max(h.width, r.width)
+		h.width = max(h.width, raw.width)
 
-		var own []sample
-		for _, found := range r.series {
-			if labels.Equal(withoutName(found.labels), t.labels) {
-				own = append(own, found.samples...)
-			}
-		}
-		own = slices.DeleteFunc(own, func(p sample) bool { return !over.contains(p.t) })
+		own := slices.DeleteFunc(slices.Clone(raw.samples), func(p sample) bool { return !over.contains(p.t) })
 		slices.SortStableFunc(own, byTime)
 		h.duplicates = h.duplicates || countTimestamps(own, over) < int64(len(own))
 		h.samples = append(h.samples, own...)
@@ -61,14 +51,6 @@ func (s *server) history(ctx context.Context, metric string, ts []*total, over s
 	}
 	slices.SortStableFunc(h.samples, byTime)
 	return h, nil
-}
-
-// margin is added to a range of raw samples. VictoriaMetrics parses durations as floats, and may lose a millisecond.
-func (s *server) margin() int64 {
-	if s.victoria {
-		return 1
-	}
-	return 0
 }
 
 func byTime(a, b sample) int { return cmp.Compare(a.t, b.t) }

@@ -11,13 +11,14 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
-	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 	"go.yaml.in/yaml/v3"
 
 	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
+	"github.com/barograph-db/barograph/cmd/barograph/victoria"
 	"github.com/barograph-db/barograph/querier/estimate"
 	"github.com/barograph-db/barograph/storage/backoff"
 	"github.com/barograph-db/barograph/storage/coverage"
@@ -30,6 +31,8 @@ const (
 	requestTimeout = 5 * time.Minute
 	// maxAttempts is how often a request is sent that fails temporarily. With retryBackoff, that takes about 25 seconds.
 	maxAttempts = 10
+	// fewAttempts takes its place for status 500 once that has proved permanent for one request, since many more may follow.
+	fewAttempts = 3
 	// maxErrorBytes is how much of an error response is read, and maxErrorText how many of its characters are shown.
 	maxErrorBytes = 1 << 20
 	maxErrorText  = 400
@@ -38,11 +41,15 @@ const (
 var retryBackoff = backoff.Policy{Initial: 50 * time.Millisecond, Max: 15 * time.Second}
 
 // limitText matches the errors with which Prometheus, Mimir, VictoriaMetrics and Barograph refuse a request for its size.
-var limitText = regexp.MustCompile(`(?i)exceed|too many|too much|too large|not enough memory|more than \d|timed out|timeout|err-barograph-query-`)
+var limitText = regexp.MustCompile(`(?i)exceed|too many|too much|too large|larger than|ResourceExhausted|not enough memory|more than \d|timed out|timeout|err-barograph-query-`)
 
 var (
 	// errRefused means that the server has rejected one request, and would do so again.
 	errRefused = errors.New("the request was rejected")
+	// errInternal may be temporary, or permanent for one request.
+	errInternal = errors.New("the server has failed")
+	// errNoLookups means that a part of the server's storage cannot list labels, as with remote_read in Prometheus.
+	errNoLookups = errors.New("the server cannot list all labels")
 	// errDenied and errUnavailable end the comparison, since other requests would fail too.
 	errDenied      = errors.New("access was denied")
 	errUnavailable = errors.New("the server is unavailable")
@@ -60,6 +67,10 @@ type server struct {
 	// closedRanges is set if a range includes its start, as in Prometheus 2.
 	closedRanges bool
 	victoria     bool
+	// retention is set if the server refuses older times.
+	retention victoria.Retention
+	// hasFailed is set once an internal error has outlasted all attempts.
+	hasFailed atomic.Bool
 }
 
 // detectEngine finds out how the server evaluates queries. Version numbers would not tell, since many servers report a fixed one.
@@ -77,7 +88,25 @@ func (s *server) detectEngine(ctx context.Context, now int64) error {
 	}
 	s.victoria = err == nil
 	s.closedRanges = !s.victoria && len(steps.series) == 1 && steps.series[0].samples[0].v == 2
-	return nil
+	if !s.victoria {
+		return nil
+	}
+
+	if _, err := victoria.CheckTenant(s.URL, s.Tenant); err != nil {
+		return err
+	}
+	s.retention, err = victoria.FindRetention(utc(now), func(t int64) error {
+		_, err := s.query(ctx, "count_over_time(barograph_compare_probe[1s])", t)
+		return err
+	})
+	return err
+}
+
+// allowed returns the part of a span that the server does not refuse as too old.
+func (s *server) allowed(over span) span {
+	const margin = 10 * time.Minute // This is the time for comparing a large metric.
+	over.mint = max(over.mint, s.retention.Oldest(time.Now(), margin))
+	return over
 }
 
 // checkIsBarograph fails for any other server, as when the two URLs are swapped.
@@ -125,9 +154,19 @@ type result struct {
 
 // query evaluates an instant query.
 func (s *server) query(ctx context.Context, query string, t int64) (result, error) {
+	return s.evaluate(ctx, "query", url.Values{"query": {query}, "time": {s.timeParam(t)}})
+}
+
+// queryRange evaluates a range query.
+func (s *server) queryRange(ctx context.Context, query string, over span, step int64) (result, error) {
+	return s.evaluate(ctx, "query_range", url.Values{
+		"query": {query}, "start": {s.timeParam(over.mint)}, "end": {s.timeParam(over.maxt)}, "step": {fmt.Sprint(step, "ms")},
+	})
+}
+
+func (s *server) evaluate(ctx context.Context, path string, params url.Values) (result, error) {
 	var r result
-	params := url.Values{"query": {query}, "time": {s.timeParam(t)}}
-	e, err := s.call(ctx, request{http.MethodPost, "query", params}, func(d *decoder) (err error) {
+	e, err := s.call(ctx, request{http.MethodPost, path, params}, func(d *decoder) (err error) {
 		r.series, err = d.result()
 		return err
 	})
@@ -145,8 +184,8 @@ func (s *server) query(ctx context.Context, query string, t int64) (result, erro
 
 // overTime applies a function to the samples in a span of the series that match any of the selectors.
 func (s *server) overTime(ctx context.Context, function string, selectors []selector, over span) (result, error) {
-	over = s.reach(over)
-	length := over.length()
+	asked := s.reach(over)
+	length := asked.length()
 	if s.closedRanges {
 		length = max(1, length-1)
 	}
@@ -154,40 +193,36 @@ func (s *server) overTime(ctx context.Context, function string, selectors []sele
 	for i, ms := range selectors {
 		terms[i] = fmt.Sprintf("%s(%s[%dms])", function, series.SelectorText(ms), length)
 	}
-	return s.query(ctx, strings.Join(terms, " or "), over.maxt)
+	query := strings.Join(terms, " or ")
+	if asked == over {
+		return s.query(ctx, query, asked.maxt)
+	}
+
+	// At /select/multitenant, VictoriaMetrics reads only the tenants that have series on the days of the evaluation times. So
+	// the query is also evaluated just before midnight, and that point is dropped.
+	before := over.maxt - 1
+	r, err := s.queryRange(ctx, query, span{before, asked.maxt}, asked.maxt-before)
+	return r.filter(func(p sample) bool { return p.t != before }), err
 }
 
-// lookUp calls visit for each value of a label, or for each label name if label is "". The response may include series outside the
-// span. A retry starts over, so visit may see a value more than once.
-func (s *server) lookUp(ctx context.Context, label string, in selection, visit func(string) error) error {
-	params := url.Values{"start": {s.timeParam(in.span.mint)}, "end": {s.timeParam(s.reach(in.span).maxt)}}
-	if !slices.ContainsFunc(in.selectors, func(ms selector) bool { return len(ms) == 0 }) {
-		for _, ms := range in.selectors {
-			params.Add("match[]", series.SelectorText(ms))
+// filter returns the result with only the samples for which keep is true.
+func (r result) filter(keep func(sample) bool) result {
+	all := r.series
+	r.series = nil
+	for _, s := range all {
+		kept := slices.DeleteFunc(slices.Clone(s.samples), func(p sample) bool { return !keep(p) })
+		if len(kept) > 0 {
+			r.series = append(r.series, resultSeries{labels: s.labels, samples: kept})
 		}
 	}
-	path := "labels"
-	if label != "" {
-		path = "label/" + model.EscapeName(label, model.ValueEncodingEscaping) + "/values"
-	}
-	read := func(d *decoder) error { return d.texts(visit) }
-	_, err := s.call(ctx, request{http.MethodGet, path, params}, read)
-
-	// Limits on series apply only to lookups with selectors, and callers can do with a superset.
-	if errors.Is(err, errTooLarge) && params.Has("match[]") {
-		params.Del("match[]")
-		_, err = s.call(ctx, request{http.MethodGet, path, params}, read)
-	}
-	return err
+	return r
 }
 
 func (s *server) timeParam(t int64) string {
-	seconds := float64(t) / float64(second)
 	if s.victoria {
-		// VictoriaMetrics truncates the product of a float, which may give the previous millisecond.
-		return strconv.FormatFloat(seconds+0.0002, 'f', 4, 64)
+		return victoria.Timestamp(t)
 	}
-	return strconv.FormatFloat(seconds, 'f', 3, 64)
+	return strconv.FormatFloat(float64(t)/float64(second), 'f', 3, 64)
 }
 
 // request is a call of the API. Its path follows /api/v1/.
@@ -208,7 +243,7 @@ func (s *server) call(ctx context.Context, r request, data func(*decoder) error)
 		return err
 	}
 	err := backoff.Retry(ctx, attempt, func(failures int, err error) (time.Duration, error) {
-		if !errors.Is(err, errUnavailable) || failures == maxAttempts {
+		if !s.retries(failures, err) {
 			return 0, fmt.Errorf("ask %s at %s: %w", s.name, s.URL, err)
 		}
 		return retryBackoff.Delay(failures), nil
@@ -217,6 +252,17 @@ func (s *server) call(ctx context.Context, r request, data func(*decoder) error)
 		return e, ctx.Err()
 	}
 	return e, err
+}
+
+// retries reports whether a request is sent again after it has failed a number of times.
+func (s *server) retries(failures int, err error) bool {
+	if !errors.Is(err, errInternal) {
+		return errors.Is(err, errUnavailable) && failures < maxAttempts
+	}
+	if failures >= maxAttempts {
+		s.hasFailed.Store(true)
+	}
+	return failures < fewAttempts || !s.hasFailed.Load()
 }
 
 func (s *server) attempt(ctx context.Context, r request, data func(*decoder) error) (envelope, error) {
@@ -296,12 +342,15 @@ func statusError(resp *http.Response) error {
 	switch status := resp.StatusCode; {
 	case apiclient.Denied(status):
 		kind = errDenied
+	case victoria.IsDenial(errors.New(reason)):
 	case status == http.StatusTooManyRequests || status == http.StatusBadGateway:
 		kind = errUnavailable
-	case status == http.StatusGatewayTimeout || limitText.MatchString(reason):
+	case status == http.StatusGatewayTimeout || status == http.StatusRequestEntityTooLarge || limitText.MatchString(reason):
 		kind = errTooLarge
 	case status == http.StatusServiceUnavailable:
 		kind = errUnavailable
+	case status == http.StatusInternalServerError:
+		kind = errInternal
 	}
 	return fmt.Errorf("%w: status %d: %s", kind, resp.StatusCode, shorten(reason))
 }
@@ -330,6 +379,9 @@ func (e envelope) incomplete(header http.Header) error {
 		return errors.New("the response is partial")
 	}
 	for _, warning := range e.warnings {
+		if strings.Contains(warning, "not implemented") {
+			return fmt.Errorf("%w: %s", errNoLookups, shorten(warning))
+		}
 		if !strings.Contains(warning, "PromQL ") {
 			return fmt.Errorf("the response may be incomplete: %s", shorten(warning))
 		}

@@ -20,6 +20,10 @@ type total struct {
 	sum float64
 	// inexact is set if downsampling has made the count an estimate, or has left none.
 	inexact bool
+	// over is the span that it summarizes.
+	over span
+	// raw is set while its samples are at hand, after they were read together with those of other series.
+	raw *rawSamples
 }
 
 // totals has the series of one metric by their labels.
@@ -141,8 +145,10 @@ func (c *comparison) compareMetric(ctx context.Context, metric string, s selecti
 		return err
 	}
 
-	for _, p := range pairs {
-		if err := c.comparePair(ctx, p, s.span, o); err != nil {
+	for len(pairs) > 0 {
+		batch := pairs[:batchLength(pairs)]
+		pairs = pairs[len(batch):]
+		if err := c.compareBatch(ctx, batch, s.span, o); err != nil {
 			return err
 		}
 	}
@@ -178,10 +184,12 @@ func (c *comparison) fetchPairs(ctx context.Context, metric string, s selection,
 		return byIdentity[key]
 	}
 	for _, t := range source {
+		t.over = s.span
 		p := pairOf(t)
 		p.source = append(p.source, t)
 	}
 	for _, t := range barograph {
+		t.over = s.span
 		p := pairOf(t)
 		p.barograph = append(p.barograph, t)
 	}
@@ -208,7 +216,7 @@ func (c *comparison) comparePair(ctx context.Context, p *pair, over span, o *out
 		return nil
 	default:
 		var err error
-		if v, err = c.compareSamples(ctx, p, over); err != nil {
+		if v, err = c.compareUnexpired(ctx, p, over); err != nil {
 			return fmt.Errorf("read the samples of %s: %w", p, err)
 		}
 	}

@@ -134,13 +134,15 @@ func (c *comparison) compareSegment(ctx context.Context, p *pair, source history
 // windowTotal adds up the totals of some series over whole windows.
 func (s *server) windowTotal(ctx context.Context, metric string, ts []*total, over span) (all total, _ error) {
 	for _, t := range ts {
-		found := totals{}
-		if err := s.addTotals(ctx, found, []selector{selectorOf(metric, t.labels)}, over); err != nil {
-			return all, err
+		if t.over != over {
+			found := totals{}
+			if err := s.addTotals(ctx, found, []selector{selectorOf(metric, t.labels)}, over); err != nil {
+				return all, err
+			}
+			t = found.of(t.labels)
 		}
-		own := found.of(t.labels)
-		all.count += own.count
-		all.sum += own.sum
+		all.count += t.count
+		all.sum += t.sum
 	}
 	return all, nil
 }

@@ -315,9 +315,10 @@ func TestCompareRecentSeconds(t *testing.T) {
 		s := startCompared(t, program)
 		eventually(t, time.Minute, "the node stores its own metrics", func() bool { return len(now(t, newAPI(t, s.node), "up")) > 0 })
 		end := time.Now()
-		s.start, s.end = end.Add(-4*comparedInterval), end
+		s.start, s.end = end.Add(-15*time.Minute), end // The history fills the ranges of the rules.
 		s.write(s.source, s.history("1")...)
 		s.write(s.node, s.history("1")...)
+		s.start = end.Add(-4 * comparedInterval)
 		s.run(0, s.everything()...).requireReasons(t, compare.OwnMetrics)
 		s.run(0, s.between(end, end, "--rules="+s.file("rules.yml"))...) // The queries read own metrics from before the start.
 
