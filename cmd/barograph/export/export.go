@@ -86,6 +86,11 @@ func Run(ctx context.Context, opts Options) error {
 		return err
 	}
 	fmt.Fprint(opts.Out, e.state.summary())
+	if headStart := now.Add(-headDuration); e.state.End > headStart.UnixMilli() {
+		safe := headStart.Truncate(time.Hour)
+		fmt.Fprintf(opts.Out, "warning: the blocks reach into the last three hours. A Prometheus that gets them drops the samples of its own head "+
+			"and write-ahead log up to their end. To add blocks to a Prometheus that has data, export with --end=%s\n", safe.UTC().Format(time.RFC3339))
+	}
 	return nil
 }
 

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -82,6 +83,15 @@ func TestSelectorsAndTimes(t *testing.T) {
 	require.NoError(t, Run(t.Context(), s.opts))
 	want := samples[20:31]
 	require.Equal(t, map[string][]series.Sample{metric("a").String(): want, metric("b").String(): want}, readBlocks(t, s.opts.Dir))
+}
+
+func TestWarningAboutTheHeadOfPrometheus(t *testing.T) {
+	for age, warns := range map[time.Duration]bool{headDuration - time.Minute: true, headDuration + time.Minute: false} {
+		s := serve(t, &store{}, 1)
+		s.opts.End = time.Now().Add(-age)
+		require.NoError(t, Run(t.Context(), s.opts))
+		require.Equal(t, warns, strings.Contains(s.out.String(), "write-ahead log"), age)
+	}
 }
 
 // fleet returns a store with series of two days, and their samples.

@@ -14,7 +14,11 @@ import (
 	"github.com/barograph-db/barograph/storage/backoff"
 )
 
-const day = 24 * time.Hour
+const (
+	day = 24 * time.Hour
+	// headDuration is how far back the samples may reach that Prometheus has not yet written to a block.
+	headDuration = 3 * time.Hour
+)
 
 // Options of an export. Dir, URL, Client and Out are required.
 type Options struct {
