@@ -132,7 +132,8 @@ func (d *decoder) collisionWarning() string {
 	}
 	m := &d.metrics[d.sources[d.collidingRun].of]
 	return "warning: two deltas of " + d.describeMetric(m) + " have the same labels and end in the same millisecond, so one of them is lost; " +
-		"give each process its own service.instance.id, and keep the attributes that tell data points apart"
+		"give each process its own service.instance.id, and keep the attributes that tell data points apart; " +
+		"for the Collector's StatsD receiver, set enable_ip_only_aggregation, or ignore_host if several hosts send"
 }
 
 // labelHash returns a hash of the labels of a run, with those that the user's scope forces. It returns false if they are invalid.

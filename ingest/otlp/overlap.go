@@ -121,7 +121,8 @@ func (d *decoder) logOverlap(logger *slog.Logger, now time.Time) {
 
 	if d.collisions > 0 {
 		logger.Warn("Two OTLP deltas of a series end in the same millisecond, so one of them is lost. "+
-			"If several processes write it, give each its own service.instance.id", "series", identityFirst(pairs))
+			"If several processes write it, give each its own service.instance.id. "+
+			"For the Collector's StatsD receiver, set enable_ip_only_aggregation, or ignore_host if several hosts send", "series", identityFirst(pairs))
 		return
 	}
 	logger.Warn("The start time of an OTLP series alternates, so several processes probably write it and its rates are wrong. "+

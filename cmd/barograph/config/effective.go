@@ -37,6 +37,9 @@ func (c *Flags) Effective(b Barograph, m Memory, externalURL string) map[string]
 	if _, ok := flags["storage.out-of-order-window"]; ok && c.Storage.OutOfOrderWindow == 0 {
 		flags["storage.out-of-order-window"] = Duration(b.Retention.Longest()).String()
 	}
+
+	// Tools such as pint read the retention under Prometheus' name, as a single duration.
+	flags["storage.tsdb.retention.time"] = Duration(b.Retention.Longest()).String()
 	return flags
 }
 

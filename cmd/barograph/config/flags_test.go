@@ -27,12 +27,12 @@ func TestFlags(t *testing.T) {
 	for name, want := range map[string]string{
 		"node.name": "n1", "query.timeout": "30s", "query.lookback-delta": "5m", "query.max-concurrency": "7", "query.cache-bytes": "32MiB", "storage.retention": "30d",
 		"storage.retention-size": "0B", "storage.out-of-order-window": "30d", "web.external-url": "http://n1:11013", "web.route-prefix": "/", "cluster.hold-time": "5m",
-		"cluster.zone": "a", "log.level": "info", "storage.chunk-memory": "32MiB",
+		"cluster.zone": "a", "log.level": "info", "storage.chunk-memory": "32MiB", "storage.tsdb.retention.time": "30d",
 	} {
 		require.Equal(t, want, flags[name], name)
 	}
 	require.NotEqual(t, "0", flags["query.max-samples"])
-	require.Len(t, flags, len(cfg.Values))
+	require.Len(t, flags, len(cfg.Values)+1)
 	require.Equal(t, map[string]string{"node.name": "n1", "query.timeout": "30s", "cluster.zone": "a", "web.enable-admin-api": "true"}, cfg.Changed())
 }
 
