@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"time"
 
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -12,6 +13,9 @@ import (
 // a site that lacks some of it declines:
 //
 //	primary, if complete ─► secondary, if complete ─► primary, with a warning
+//
+// After a lost uplink, both sites decline, since neither can tell which of them was cut off. This node can, if it has lost only the
+// primary. A global rule then stays with the secondary, because it would page for the primary's gap.
 
 const (
 	// needsHeader has the time range, in Unix milliseconds, without which a site is to decline. Release 0.5.0 ignores it.
@@ -21,6 +25,8 @@ const (
 	declinedHeader = "Barograph-Declined"
 	// maxDiversions brings a request back to the primary.
 	maxDiversions = 2
+	// gapMargin is how far a site's gap reaches beyond the return of its link, in milliseconds.
+	gapMargin = int64(2 * time.Minute / time.Millisecond)
 )
 
 var errDeclined = errors.New("it lacks samples that the other site may have")
@@ -46,15 +52,26 @@ func (m *member) needs(span *series.Span) string {
 }
 
 // divert turns to the other site after one has declined. A query has either of them, never half of each.
-func (m *member) divert(declined *region) {
+func (m *member) divert(declined *region, span *series.Span) {
 	q := m.request
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if m.other.Load() != declined || m.spare == nil || m.diversions == maxDiversions { // Another part of the query was faster.
 		return
 	}
+	if q.rule != nil && m.diversions == maxDiversions-1 && m.spare.wasAway(span) && !declined.wasAway(span) {
+		m.diversions++
+		return
+	}
+
 	m.other.Store(m.spare)
 	m.spare = declined
 	m.diversions++
 	q.mu.again = q.mu.again || m.used
+}
+
+// wasAway reports whether this node has been without the site since shortly before a time range began.
+func (g *region) wasAway(span *series.Span) bool {
+	found := g.foundAt.Load()
+	return span != nil && found != 0 && found+gapMargin >= span.Mint
 }

@@ -52,6 +52,24 @@ func TestQueriesReadTheCompleteSite(t *testing.T) {
 	}
 }
 
+// Both sites report the same gap after a lost uplink. Their warnings differ here, to show which has answered.
+func TestRulesAvoidTheSiteThatWasAway(t *testing.T) {
+	const primaryWarning, secondaryWarning = "1999-12-31T23:00:00", "1999-12-31T22:00:00"
+	inWorld(t, querier.Options{}, func(w *world) {
+		w.copyOf("c")
+		w.activate("c", []series.Span{{Mint: now().Add(-time.Hour).UnixMilli(), Maxt: now().UnixMilli()}})
+		w.activate("copy", []series.Span{{Mint: now().Add(-2 * time.Hour).UnixMilli(), Maxt: now().UnixMilli()}})
+		time.Sleep(probeUp + silence)
+		w.counts(false, 30, primaryWarning)
+
+		w.net.Cut("a", "c")
+		time.Sleep(probeUp + probeTime)
+		w.net.Heal("a", "c")
+		time.Sleep(probeUp + probeTime)
+		w.counts(false, 30, secondaryWarning)
+	})
+}
+
 func TestCompletePrimaryIsAskedAlone(t *testing.T) {
 	inWorld(t, querier.Options{}, func(w *world) {
 		w.copyOf("c")

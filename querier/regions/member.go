@@ -77,7 +77,7 @@ func ask[T any](ctx context.Context, m *member, what demand, do call[T], nothing
 	other := m.other.Load()
 	value, err = inTime(ctx, m, other, m.remote(other, what), do)
 	if errors.Is(err, errDeclined) {
-		m.divert(other)
+		m.divert(other, what.span)
 		return ask(ctx, m, what, do, nothing)
 	}
 	other.metrics.observe(other.title, err)

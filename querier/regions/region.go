@@ -43,6 +43,7 @@ type region struct {
 	copy     *region                       // nil if there is none
 	sibling  *region                       // the copy, or the region of a copy; nil if there is none
 	role     atomic.Pointer[role]          // nil before it has answered
+	foundAt  atomic.Int64                  // when the last outage ended, in Unix milliseconds
 	latency  atomic.Pointer[time.Duration] // of the last successful probe; nil before the first
 }
 
@@ -102,6 +103,7 @@ func (g *region) lossMessage() string {
 // find notes that the region can be asked.
 func (g *region) find() {
 	if o := g.outage.Swap(nil); o != nil {
+		g.foundAt.Store(time.Now().UnixMilli())
 		g.metrics.up.WithLabelValues(g.title).Set(1)
 		g.opts.Logger.Info("Another region responds again", "region", g.title, "after", time.Since(o.since).Round(time.Second))
 	}

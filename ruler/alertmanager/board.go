@@ -30,6 +30,8 @@ type board struct {
 	last      uint64
 	// sources has the inhibitors by item.asSource; nil if it is out of date.
 	sources map[state.Hash][]*item
+	// elsewhere has the keys of the alerts that fire at the other active site. One that has ended here inhibits until it ends there.
+	elsewhere state.Set
 }
 
 // item is an alert on a board.
@@ -251,12 +253,23 @@ func (b *board) inhibitor(it *item) *item {
 	return nil
 }
 
+// inhibits reports whether an alert is the source of an inhibition rule, and has not ended.
+func (b *board) inhibits(it *item) bool {
+	return len(it.asSource) > 0 && (!it.Resolved || b.elsewhere.Has(it.key))
+}
+
+func (b *board) setElsewhere(keys state.Set) {
+	if !slices.Equal(b.elsewhere, keys) {
+		b.elsewhere, b.sources = keys, nil
+	}
+}
+
 // indexSources keeps one of each set of inhibitors that have the same effect, so that a lookup does not depend on their number.
 func (b *board) indexSources() {
 	b.sources = map[state.Hash][]*item{}
 	for _, it := range b.items {
 		for _, key := range it.asSource {
-			if it.Resolved {
+			if !b.inhibits(it) {
 				break
 			}
 			list := b.sources[key]

@@ -21,11 +21,6 @@ type laneEnds struct {
 	Sent map[state.Hash]int64 `json:"sent"`
 }
 
-// endsRecord is how a catalog carries them. It is never stored, and release 0.5.0 ignores it.
-type endsRecord struct {
-	Ends *laneEnds `json:"ends"`
-}
-
 // endsIn returns the ends in a history, the oldest notification first, by the keys of their lanes.
 func endsIn(history []*state.Notification, now time.Time) map[state.Hash]map[state.Hash]int64 {
 	all, oldest := map[state.Hash]map[state.Hash]int64{}, now.Add(-endsRetention).UnixMilli()
@@ -50,7 +45,7 @@ func endsIn(history []*state.Notification, now time.Time) map[state.Hash]map[sta
 func exportEnds(records map[string][]byte, history []*state.Notification, now time.Time) {
 	for key, sent := range endsIn(history, now) {
 		if len(sent) > 0 {
-			records[fmt.Sprintf("4/ends/%016x", uint64(key))], _ = json.Marshal(endsRecord{&laneEnds{key, sent}}) // Numbers can always be encoded.
+			records[fmt.Sprintf("4/ends/%016x", uint64(key))], _ = json.Marshal(siteRecord{Ends: &laneEnds{key, sent}}) // Numbers can always be encoded.
 		}
 	}
 }

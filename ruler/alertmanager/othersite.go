@@ -50,6 +50,7 @@ type siteLog struct {
 	own, other state.Hash
 	entries    map[state.Hash]*state.Entry
 	firing     state.Set // keys of alerts
+	kept       state.Set // keys of the alerts that its rules have yet to find again
 	silences   []*state.Silence
 	ends       map[state.Hash]map[state.Hash]int64 // see endsIn
 
@@ -135,10 +136,7 @@ func decodeSiteLog(records map[string][]byte) siteLog {
 	for _, text := range records {
 		switch r, err := state.DecodeRecord(text); {
 		case err != nil:
-			var other endsRecord
-			if json.Unmarshal(text, &other) == nil && other.Ends != nil {
-				log.ends[other.Ends.Key] = other.Ends.Sent
-			}
+			log.addSiteRecord(text)
 		case r.Alert != nil && !r.Alert.Resolved:
 			log.firing = append(log.firing, state.HashOf(r.Alert.Labels))
 		case r.Silence != nil:
@@ -149,6 +147,25 @@ func decodeSiteLog(records map[string][]byte) siteLog {
 	}
 	log.firing = state.NewSet(log.firing)
 	return log
+}
+
+// siteRecord is what a catalog carries only for the other active site. It is never stored, and release 0.5.0 ignores it.
+type siteRecord struct {
+	Ends *laneEnds `json:"ends,omitempty"`
+	Kept state.Set `json:"kept,omitempty"`
+}
+
+func (l *siteLog) addSiteRecord(text []byte) {
+	var r siteRecord
+	if json.Unmarshal(text, &r) != nil {
+		return
+	}
+	if r.Ends != nil {
+		l.ends[r.Ends.Key] = r.Ends.Sent
+	}
+	if r.Kept != nil {
+		l.kept = state.NewSet(r.Kept)
+	}
 }
 
 // entry returns an entry of the log, which may be empty.

@@ -51,6 +51,7 @@ func (d *dispatcher) read(now time.Time) (stateChanged, ledgerChanged <-chan str
 	d.board.setSilences(view.Silences, now.UnixMilli())
 	if d.other != nil {
 		if d.readOtherSite(now) || now.Sub(d.swept) >= sweepInterval {
+			d.board.setElsewhere(d.other.log.firingThere(now))
 			d.releaseWithheld(now)
 		}
 	}

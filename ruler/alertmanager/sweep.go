@@ -27,7 +27,7 @@ func (d *dispatcher) sweep(now time.Time) {
 	inGrace, firing := now.Sub(d.inTouch) < d.opts.Grace, 0
 	for id, it := range d.board.items {
 		if it.Resolved {
-			if len(it.lanes) == 0 {
+			if len(it.lanes) == 0 && !d.board.inhibits(it) {
 				d.forgetAlert(it)
 			}
 			continue

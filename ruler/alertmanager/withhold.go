@@ -2,6 +2,7 @@ package alertmanager
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"math"
 	"net"
@@ -21,6 +22,10 @@ import (
 // confirmTimeout is how long after a reconnection an alert may wait for its confirmation.
 const confirmTimeout = time.Minute
 
+// keptTimeout is how long an end stays withheld while the other site merely keeps the alert, as it does after a restart until its
+// rules have found the alert again.
+const keptTimeout = 3 * time.Minute
+
 // reconsider returns a member of a flush as the two sites see it together.
 func (d *dispatcher) reconsider(l *lane, m member, now time.Time) member {
 	if _, disputed := l.disputed[m.key]; disputed && !m.Resolved {
@@ -29,8 +34,13 @@ func (d *dispatcher) reconsider(l *lane, m member, now time.Time) member {
 
 	switch lastWithheld := l.withheld[m.id]; {
 	case d.withholds(l, m.item, now):
-		l.withheld[m.id] = withheld{at: now, end: m.Resolved, pending: true}
-		m.doubtful = true
+		if m.Resolved && !lastWithheld.pending {
+			d.opts.Logger.Info("The end of an alert is held back, because the other site still sees it", "alert", m.Labels, "receiver", l.to.receiver)
+		}
+		d.withhold(l, m.item, now)
+
+		// A receiver that knows the alert goes on getting its repeats.
+		m.doubtful = !m.Resolved || !d.entry(l.key).Firing.Has(m.key)
 		if m.Resolved {
 			m.item = m.endingAt(0)
 		}
@@ -46,10 +56,21 @@ func (d *dispatcher) reconsider(l *lane, m member, now time.Time) member {
 // withheld is a change that a flush has left out.
 type withheld struct {
 	// at is when it was last found to need that.
-	at  time.Time
-	end bool
+	at time.Time
+	// seenAt is when the other site last saw the alert.
+	seenAt time.Time
+	end    bool
 	// pending is set until a flush has it.
 	pending bool
+}
+
+// withhold records that the state of a member is left out.
+func (d *dispatcher) withhold(l *lane, it *item, now time.Time) {
+	w := withheld{at: now, seenAt: l.withheld[it.id].seenAt, end: it.Resolved, pending: true}
+	if d.other.log.firing.Has(it.key) {
+		w.seenAt = now
+	}
+	l.withheld[it.id] = w
 }
 
 // endingAt returns a copy of an item with another end, in milliseconds. With 0, it fires.
@@ -62,9 +83,11 @@ func (it *item) endingAt(end int64) *item {
 // withholds reports whether the receiver of a lane must not yet learn the state of a member.
 func (d *dispatcher) withholds(l *lane, it *item, now time.Time) bool {
 	log := d.other.log
-	firesThere := log.current(now) && log.firing.Has(it.key)
+	firesThere := log.firingThere(now).Has(it.key)
 	if it.Resolved {
-		return firesThere
+		w := l.withheld[it.id]
+		keptThere := w.end && log.current(now) && log.kept.Has(it.key) && now.Sub(w.seenAt) < keptTimeout
+		return firesThere || keptThere
 	}
 
 	justReconnected := now.Sub(log.reconnected) < confirmTimeout
@@ -87,12 +110,20 @@ func (d *dispatcher) releaseWithheld(now time.Time) {
 				delete(l.withheld, id)
 			case !w.pending:
 			case d.withholds(l, it, now):
-				l.withheld[id] = withheld{at: now, end: it.Resolved, pending: true}
+				d.withhold(l, it, now)
 			case !l.sending:
 				l.next = earlier(l.next, now)
 			}
 		}
 	}
+}
+
+// firingThere returns the keys of the alerts that the other site sees.
+func (l *siteLog) firingThere(now time.Time) state.Set {
+	if !l.current(now) {
+		return nil
+	}
+	return l.firing
 }
 
 // slowConnection is the time after which a connection is taken for the first one through a network that has just returned. A lost
@@ -122,8 +153,8 @@ func dialUnlessOutdated(dial func(context.Context, string, string) (net.Conn, er
 }
 
 // ForOtherSite changes this cluster's exported records into what the other active site needs. It adds the ends that were sent, and
-// removes the alerts that are merely kept, so that their ends are not withheld. The ledger decides on those, since the copies are out
-// of date while there is no dispatcher. a may be nil.
+// lists apart the alerts that are merely kept, so that the other site does not begin to withhold their ends. The ledger decides on
+// those, since the copies are out of date while there is no dispatcher. a may be nil.
 func (a *Alertmanager) ForOtherSite(records map[string][]byte, from *state.State) {
 	view, _ := from.View()
 	seen, now := map[state.Hash]bool{}, int64(math.MaxInt64)
@@ -132,11 +163,20 @@ func (a *Alertmanager) ForOtherSite(records map[string][]byte, from *state.State
 		exportEnds(records, view.History, time.UnixMilli(now))
 	}
 
+	var kept state.Set
 	for id, own := range view.Own {
-		if !seen[id] {
-			delete(records, state.Record{Alert: own}.Key())
+		if seen[id] {
+			continue
+		}
+		delete(records, state.Record{Alert: own}.Key())
+		if !own.Resolved {
+			kept = append(kept, state.HashOf(own.Labels))
 		}
 	}
+	if len(kept) > 0 {
+		records["4/kept"], _ = json.Marshal(siteRecord{Kept: state.NewSet(kept)}) // Numbers can always be encoded.
+	}
+
 	for _, posted := range view.Posted {
 		if posted.EndsAt <= now {
 			delete(records, state.Record{Alert: posted}.Key())

@@ -2,6 +2,8 @@ package node
 
 import (
 	"net/http"
+	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -69,6 +71,48 @@ func TestKeptAlertDelaysNoEnd(t *testing.T) {
 		m.flipFlag()
 		time.Sleep(detectionDelay + m.timing.interval)
 		require.Equal(t, []string{"firing", "resolved"}, m.webhook.statuses("Odd"))
+	})
+}
+
+func TestRestartOfTheSeeingSiteEndsNothing(t *testing.T) {
+	withIdlePair(t, func(t *testing.T, m *activeSites) {
+		m.flip(exactlyOnce)
+		defer m.sever(m.primary, fromTargets)()
+		time.Sleep(2 * time.Minute)
+
+		for _, down := range []time.Duration{time.Second, 15 * time.Second} {
+			m.stopSite(m.standby)
+			time.Sleep(down)
+			m.startSite(m.standby)
+			time.Sleep(6 * time.Minute)
+			require.Equal(t, []string{"firing"}, m.webhook.statuses("Odd"), down)
+		}
+	})
+}
+
+// An alert whose end is withheld still fires for the receiver, so it is repeated, and inhibits others.
+func TestWithheldAlertGoesOn(t *testing.T) {
+	const repeatInterval = 2 * time.Minute
+	withIdlePair(t, func(t *testing.T, m *activeSites) {
+		text, err := os.ReadFile(m.webhook.file)
+		require.NoError(t, err)
+		repeating := strings.Replace(string(text), "repeat_interval: 100d", "repeat_interval: "+repeatInterval.String(), 1)
+		require.NoError(t, os.WriteFile(m.webhook.file, []byte(repeating), 0o600))
+		for _, s := range m.sites() {
+			require.NoError(t, s.nodes[0].running().node.Reload())
+			m.post(s, "/api/v2/alerts", "["+postedAlert("Source", time.Hour)+","+postedAlert("Inhibited", time.Hour)+"]")
+		}
+		time.Sleep(time.Minute)
+
+		m.post(m.primary, "/api/v2/alerts", "["+postedAlert("Source", time.Second)+"]")
+		time.Sleep(3 * repeatInterval)
+		require.Equal(t, []string{"firing", "firing", "firing", "firing"}, m.webhook.statuses("Source"))
+		require.Empty(t, m.webhook.statuses("Inhibited"))
+
+		m.post(m.standby, "/api/v2/alerts", "["+postedAlert("Source", time.Second)+"]")
+		time.Sleep(sharingDelay + 10*time.Second)
+		require.Contains(t, m.webhook.statuses("Source"), "resolved")
+		require.Equal(t, []string{"firing"}, m.webhook.statuses("Inhibited"))
 	})
 }
 
