@@ -84,7 +84,8 @@ func (c *backupList) run(ctx context.Context, s streams) error {
 		}
 		if successor != nil {
 			fmt.Fprintf(s.out, "\nThis is a predecessor of the %s, which has newer backups. Nothing prunes these while it is not the primary.\n", clusterText(successor))
-			fmt.Fprintf(s.out, "When you no longer need them, remove the directory %s from %s.\n", escape(cluster.ID), store.location)
+			fmt.Fprintf(s.out, "Keep them until that one has a complete backup. If you then remove the directory %s from %s,\n", escape(cluster.ID), store.location)
+			fmt.Fprintln(s.out, "this cluster needs `barograph backup now --start-over` when it becomes the primary again.")
 		}
 		if len(deletions) > 0 {
 			fmt.Fprintln(s.out, "\nDeletions:")

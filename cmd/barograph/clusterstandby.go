@@ -86,7 +86,9 @@ func printRole(w io.Writer, s *cluster.Status, now time.Time) {
 		printActiveRole(w, c, what, region)
 		return
 	}
-	if c.PrimaryDown != nil {
+	if down := c.PrimaryDown; down != nil && down.Rejects {
+		fmt.Fprintf(w, "The primary %s.\n", escape(down.Describe()))
+	} else if down != nil {
 		fmt.Fprintf(w, "The primary %s. If it is lost, run `barograph cluster promote` with the same --url.\n", escape(c.PrimaryDown.Describe()))
 	}
 	if !c.Promoted.IsZero() {

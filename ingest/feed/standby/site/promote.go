@@ -74,7 +74,7 @@ func (s *Site) Promote(ctx context.Context, o PromoteOptions) error {
 func (s *Site) needsForce(v view) error {
 	primary := v.primary()
 	if primary == nil && v.rejected {
-		return fmt.Errorf("the other site is running, but rejects the credentials of this one, so both would be primaries; "+
+		return fmt.Errorf("the other site is running, but rejects the credentials of this one, so both could become primaries; "+
 			"correct them under barograph.follow, or add --force: %w", v.err)
 	}
 	if primary == nil {

@@ -146,7 +146,7 @@ func (s *Site) advice(m standby.Cursor, v view) (all []string) {
 		if backlog := m.BacklogLength().Round(time.Second); backlog > 0 {
 			text += fmt.Sprintf(", and %s of history that was still to be copied or compared", backlog)
 		}
-		text += ". This site fetches that once the former primary runs with this site's URLs under barograph.follow."
+		text += ". This site fetches that once the former primary runs with this site's URLs under barograph.follow, and accepts its credentials."
 		if !m.Site.PrimaryFinalized {
 			text += " If its upgrade to 0.5.0 is not finalized, run barograph import with its data directories first."
 		}
