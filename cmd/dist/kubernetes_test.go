@@ -19,7 +19,7 @@ func TestChart(t *testing.T) {
 	k.kubectl("label", "namespace", "default", "pod-security.kubernetes.io/enforce=restricted")
 	for release, values := range map[string]string{"barograph": "--set=image.repository=example.org/barograph", "full": "--values=testdata/full-values.yaml"} {
 		command(t, filepath.Join(k.bin, "helm"), "lint", "--strict", "chart", values)
-		k.apply(command(t, filepath.Join(k.bin, "helm"), "template", release, "chart", values), "--warnings-as-errors")
+		k.apply(command(t, filepath.Join(k.bin, "helm"), "template", release, "chart", values, "--no-hooks"), "--warnings-as-errors")
 	}
 	for _, wrong := range []string{"replicas=1", "replica=3", "clusterTLS.secretName=a", "image.repository="} {
 		require.Error(t, k.program("helm", "template", "chart", "--set=image.repository=a", "--set="+wrong).Run(), wrong)
@@ -49,4 +49,11 @@ func TestChart(t *testing.T) {
 	}
 	require.Contains(t, command(t, "env", "CGO_ENABLED=0", "go", "-C", "../..", "run", "-trimpath", "./cmd/barograph", // As other tests have compiled it.
 		"check", "config", filepath.Join(dir, "barograph.yml")), "is valid")
+
+	// The hook keeps to the same standard.
+	k.apply(command(t, filepath.Join(k.bin, "helm"), "template", "full", "chart", "--values=testdata/full-values.yaml",
+		"--show-only=templates/check.yaml"), "--warnings-as-errors")
+	eventually(t, time.Minute, "the hook has its pod", func() bool {
+		return k.kubectl("get", "pods", "--output=name", "--selector=job-name=full-barograph-check") != ""
+	})
 }

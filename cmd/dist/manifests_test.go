@@ -78,7 +78,7 @@ func render(t *testing.T, chart string, flags ...string) manifests {
 
 	all := manifests{}
 	for document := range strings.SplitSeq(string(out), "\n---\n") {
-		if o := parseYAML(t, document); o != nil {
+		if o := parseYAML(t, document+"\n"); o != nil {
 			all[fmt.Sprint(o["kind"], "/", field(o, "metadata.name"))] = o
 		}
 	}

@@ -3,6 +3,8 @@ image:
   repository: ""
   # Default: the version of the chart.
   tag: ""
+  # Always, IfNotPresent or Never. Default: that of Kubernetes.
+  pullPolicy: ""
   pullSecrets: []
 
 # At least 3. Drain a node before you lower this, which needs adminAPI.
@@ -38,6 +40,18 @@ adminAPI: false
 config:
   global:
     scrape_interval: 15s
+
+# Adds the scrape jobs apiserver, kubelet, cadvisor and pods. A job of the same name in config replaces one of them.
+kubernetesJobs:
+  enabled: false
+  # Accepts any certificate from kubelets. Those of kubeadm, kind and some others are self-signed.
+  insecureKubelets: false
+
+checks:
+  # Runs `barograph check` on the new files before an installation or upgrade, which fails if they are invalid.
+  config: true
+  # Refuses an upgrade that lowers replicas by more than one.
+  replicas: true
 
 # Rule files by name, each with the key groups.
 rules: {}
@@ -113,9 +127,23 @@ securityContext: {}
 # Set this to HTTPS if a --web.config.file in extraArgs enables TLS.
 probeScheme: HTTP
 
+service:
+  # The type of the service for clients: ClusterIP, NodePort or LoadBalancer. Add users before you expose it. Default: ClusterIP.
+  type: ""
+
+# Admits only the cluster's own pods to the ports between nodes.
+networkPolicy:
+  enabled: false
+  # Who may connect to the other ports, as entries of a NetworkPolicy's "from". Default: everybody.
+  clients: []
+
 # PreferSameZone (PreferClose before Kubernetes 1.34) sends clients to the pods in their own zone. That saves traffic between zones,
 # but can skew the load.
 serviceTrafficDistribution: ""
+
+# Labels for all objects, and for the pods alone.
+commonLabels: {}
+podLabels: {}
 
 podAnnotations: {}
 serviceAnnotations: {}
@@ -127,4 +155,5 @@ extraVolumes: []
 extraVolumeMounts: []
 priorityClassName: ""
 nodeSelector: {}
+affinity: {}
 tolerations: []

@@ -1,4 +1,4 @@
-image: {repository: registry.example.org/barograph, tag: latest, pullSecrets: [registry]}
+image: {repository: registry.example.org/barograph, tag: latest, pullPolicy: Never, pullSecrets: [registry]}
 replicas: 6
 zones: {enabled: true, skipVersionCheck: true}
 persistence: {size: 1Ti, storageClass: fast}
@@ -38,3 +38,10 @@ extraEnvFrom: [{configMapRef: {name: proxy}}]
 extraVolumes: [{name: scratch, emptyDir: {}}]
 extraVolumeMounts: [{name: scratch, mountPath: /scratch}]
 priorityClassName: system-cluster-critical
+service: {type: LoadBalancer}
+networkPolicy: {enabled: true, clients: [{namespaceSelector: {matchLabels: {team: shop}}}]}
+commonLabels: {team: platform, app.kubernetes.io/name: ignored}
+podLabels: {tier: storage, app.kubernetes.io/name: ignored}
+affinity:
+  nodeAffinity:
+    requiredDuringSchedulingIgnoredDuringExecution: {nodeSelectorTerms: [{matchExpressions: [{key: disk, operator: Exists}]}]}

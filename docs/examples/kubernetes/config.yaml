@@ -4,6 +4,10 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: barograph
+  labels:
+    app.kubernetes.io/instance: barograph
+    app.kubernetes.io/name: barograph
+    app.kubernetes.io/version: 0.6.0
 data:
   barograph.yml: |
     global:

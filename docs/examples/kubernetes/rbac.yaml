@@ -3,12 +3,20 @@ apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: barograph
+  labels:
+    app.kubernetes.io/instance: barograph
+    app.kubernetes.io/name: barograph
+    app.kubernetes.io/version: 0.6.0
 automountServiceAccountToken: true
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: barograph
+  labels:
+    app.kubernetes.io/instance: barograph
+    app.kubernetes.io/name: barograph
+    app.kubernetes.io/version: 0.6.0
 rules:
   # Needed by the roles of kubernetes_sd_configs.
   - apiGroups: [""]
@@ -41,6 +49,10 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
   name: barograph
+  labels:
+    app.kubernetes.io/instance: barograph
+    app.kubernetes.io/name: barograph
+    app.kubernetes.io/version: 0.6.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole

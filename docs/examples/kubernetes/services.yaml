@@ -4,6 +4,10 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: barograph
+  labels:
+    app.kubernetes.io/instance: barograph
+    app.kubernetes.io/name: barograph
+    app.kubernetes.io/version: 0.6.0
 spec:
   maxUnavailable: 1
   selector:
@@ -15,6 +19,10 @@ apiVersion: v1
 kind: Service
 metadata:
   name: barograph
+  labels:
+    app.kubernetes.io/instance: barograph
+    app.kubernetes.io/name: barograph
+    app.kubernetes.io/version: 0.6.0
 spec:
   selector:
     app.kubernetes.io/name: barograph
@@ -27,6 +35,10 @@ apiVersion: v1
 kind: Service
 metadata:
   name: barograph-nodes
+  labels:
+    app.kubernetes.io/instance: barograph
+    app.kubernetes.io/name: barograph
+    app.kubernetes.io/version: 0.6.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true

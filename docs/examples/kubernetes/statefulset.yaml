@@ -3,6 +3,10 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: barograph
+  labels:
+    app.kubernetes.io/instance: barograph
+    app.kubernetes.io/name: barograph
+    app.kubernetes.io/version: 0.6.0
 spec:
   replicas: 3
   serviceName: barograph-nodes
@@ -13,7 +17,9 @@ spec:
   template:
     metadata:
       labels:
+        app.kubernetes.io/instance: barograph
         app.kubernetes.io/name: barograph
+        app.kubernetes.io/version: 0.6.0
     spec:
       terminationGracePeriodSeconds: 60
       serviceAccountName: barograph
@@ -41,6 +47,11 @@ spec:
       containers:
         - name: barograph
           image: registry.example.org/barograph:0.6.0
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
           args:
             - serve
             - --config.file=/etc/barograph/barograph.yml
@@ -100,11 +111,6 @@ spec:
             requests:
               cpu: 500m
               memory: 2Gi
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities:
-              drop: [ALL]
           volumeMounts:
             - name: data
               mountPath: /data

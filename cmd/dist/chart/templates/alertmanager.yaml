@@ -8,12 +8,9 @@ apiVersion: v1
 kind: Secret
 metadata:
   name: {{ include "barograph.name" $ }}-alertmanager-files
+  labels:
+    {{- include "barograph.objectLabels" $ | nindent 4 }}
 data:
-  {{- with .config }}
-  alertmanager.yml: {{ ternary . (toYaml .) (kindIs "string" .) | b64enc | quote }}
-  {{- end }}
-  {{- range $name, $text := .templates }}
-  {{ quote $name }}: {{ b64enc $text | quote }}
-  {{- end }}
+  {{- include "barograph.alertmanagerFiles" $ | nindent 2 }}
 {{- end }}
 {{- end }}

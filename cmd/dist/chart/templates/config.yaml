@@ -3,10 +3,7 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ include "barograph.name" . }}
+  labels:
+    {{- include "barograph.objectLabels" $ | nindent 4 }}
 data:
-  barograph.yml: |
-    {{- include "barograph.config" . | nindent 4 }}
-  {{- range $name, $file := .Values.rules }}
-  rules-{{ $name }}.yml: |
-    {{- toYaml $file | nindent 4 }}
-  {{- end }}
+  {{- include "barograph.configFiles" . | nindent 2 }}

@@ -2,6 +2,8 @@ apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: {{ include "barograph.name" . }}
+  labels:
+    {{- include "barograph.objectLabels" $ | nindent 4 }}
   {{- with .Values.serviceAccountAnnotations }}
   annotations:
     {{- toYaml . | nindent 4 }}
@@ -13,6 +15,8 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: {{ include "barograph.name" . }}{{ if ne .Release.Namespace "default" }}-{{ .Release.Namespace }}{{ end }}
+  labels:
+    {{- include "barograph.objectLabels" $ | nindent 4 }}
 rules:
   # Needed by the roles of kubernetes_sd_configs.
   - apiGroups: [""]
@@ -45,6 +49,8 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
   name: {{ include "barograph.name" . }}{{ if ne .Release.Namespace "default" }}-{{ .Release.Namespace }}{{ end }}
+  labels:
+    {{- include "barograph.objectLabels" $ | nindent 4 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole

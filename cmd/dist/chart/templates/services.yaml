@@ -3,11 +3,16 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ include "barograph.name" . }}
+  labels:
+    {{- include "barograph.objectLabels" $ | nindent 4 }}
   {{- with .Values.serviceAnnotations }}
   annotations:
     {{- toYaml . | nindent 4 }}
   {{- end }}
 spec:
+  {{- with (.Values.service).type }}
+  type: {{ . }}
+  {{- end }}
   {{- with .Values.serviceTrafficDistribution }}
   trafficDistribution: {{ . | quote }}
   {{- end }}
@@ -30,6 +35,8 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ include "barograph.name" . }}-nodes
+  labels:
+    {{- include "barograph.objectLabels" $ | nindent 4 }}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -50,6 +57,8 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: {{ include "barograph.name" . }}
+  labels:
+    {{- include "barograph.objectLabels" $ | nindent 4 }}
 spec:
   maxUnavailable: 1
   {{- with .Values.disruptionBudget.unhealthyPodEvictionPolicy }}

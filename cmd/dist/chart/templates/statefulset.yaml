@@ -1,8 +1,19 @@
 {{- if ne (empty .Values.clusterTLS.secretName) (empty .Values.clusterTLS.gossipSecretName) }}
 {{- fail "set both clusterTLS.secretName and clusterTLS.gossipSecretName, or neither" }}
 {{- end }}
-{{- if and .Values.zones.enabled (not .Values.zones.skipVersionCheck) (semverCompare "<1.35.0-0" .Capabilities.KubeVersion.Version) }}
+{{- /* The chart of 0.4.0 had no such check, so an upgrade only gets a warning in the notes. */}}
+{{- if and (include "barograph.lacksZoneLabel" .) (not .Release.IsUpgrade) }}
 {{- fail "zones.enabled needs Kubernetes 1.35, which gives pods the label topology.kubernetes.io/zone; if yours get it in another way, set zones.skipVersionCheck" }}
+{{- end }}
+{{- if and (.Values.kubernetesJobs).enabled (not .Values.rbac.enabled) }}
+{{- fail "kubernetesJobs.enabled needs rbac.enabled, which gives the pods their token and permissions" }}
+{{- end }}
+{{- /* A lookup finds nothing without an API server, as in helm template. */}}
+{{- if ne (toString (.Values.checks).replicas) "false" }}
+{{- $running := dig "spec" "replicas" 0 (lookup "apps/v1" "StatefulSet" .Release.Namespace (include "barograph.name" .)) }}
+{{- if gt (sub $running .Values.replicas) 1 }}
+{{- fail (printf "going from %v to %v replicas would stop several nodes at once, and writes and queries would fail; drain and remove one at a time, as \"Scale\" in docs/kubernetes.md describes, or set checks.replicas=false if they are all drained" $running .Values.replicas) }}
+{{- end }}
 {{- end }}
 {{- /* With --reuse-values, Helm leaves out the defaults that the installed chart lacked. Parentheses allow for a missing section. */}}
 {{- $alertmanager := or (.Values.alertmanager).config (.Values.alertmanager).secretName }}
@@ -16,6 +27,8 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ include "barograph.name" . }}
+  labels:
+    {{- include "barograph.objectLabels" $ | nindent 4 }}
 spec:
   replicas: {{ .Values.replicas }}
   serviceName: {{ include "barograph.name" . }}-nodes
@@ -26,7 +39,7 @@ spec:
   template:
     metadata:
       labels:
-        {{ include "barograph.labels" . }}
+        {{- include "barograph.podLabels" . | nindent 8 }}
       {{- with .Values.podAnnotations }}
       annotations:
         {{- toYaml . | nindent 8 }}
@@ -34,35 +47,11 @@ spec:
     spec:
       terminationGracePeriodSeconds: 60
       serviceAccountName: {{ include "barograph.name" . }}
-      {{- with .Values.image.pullSecrets }}
-      imagePullSecrets:
-        {{- range . }}
-        - name: {{ quote . }}
-        {{- end }}
-      {{- end }}
-      {{- with .Values.priorityClassName }}
-      priorityClassName: {{ quote . }}
-      {{- end }}
-      {{- with .Values.nodeSelector }}
-      nodeSelector:
+      {{- include "barograph.podSettings" . | trim | nindent 6 }}
+      {{- with .Values.affinity }}
+      affinity:
         {{- toYaml . | nindent 8 }}
       {{- end }}
-      {{- with .Values.tolerations }}
-      tolerations:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
-      securityContext:
-        {{- with .Values.podSecurityContext }}
-        {{- toYaml . | nindent 8 }}
-        {{- else }}
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile:
-          type: RuntimeDefault
-        {{- end }}
       topologySpreadConstraints:
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
@@ -78,7 +67,7 @@ spec:
               {{ include "barograph.labels" . }}
       containers:
         - name: barograph
-          image: {{ required "set image.repository to the repository that has the image" .Values.image.repository }}:{{ default .Chart.AppVersion .Values.image.tag }}
+          {{- include "barograph.containerSettings" . | nindent 10 }}
           args:
             - serve
             - --config.file=/etc/barograph/barograph.yml
@@ -195,15 +184,6 @@ spec:
                 seconds: 5
           resources: # The node derives its own memory limit from the container's.
             {{- toYaml .Values.resources | nindent 12 }}
-          securityContext:
-            {{- with .Values.securityContext }}
-            {{- toYaml . | nindent 12 }}
-            {{- else }}
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities:
-              drop: [ALL]
-            {{- end }}
           volumeMounts:
             - name: data
               mountPath: /data
