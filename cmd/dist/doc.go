@@ -9,5 +9,6 @@
 // Helm chart, from which render-manifests writes docs/examples/kubernetes.
 //
 // Tests that need built packages, root or extra tools have the build tag dist, and run only in `make dist-test`, or in
-// `make operator-test` if they need prometheus-operator.
+// `make operator-test` if they need prometheus-operator. `make pods-test` runs the chart on a real kubelet, in the guest that the
+// directory pods builds.
 package main
