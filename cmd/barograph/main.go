@@ -43,6 +43,7 @@ var errSilent = errors.New("failed")
 func newApp(s streams) (*kingpin.Application, []command) {
 	app := kingpin.New("barograph", "A Prometheus-compatible time-series database.")
 	app.HelpFlag.Short('h')
+	groupHelp(app)
 	app.UsageWriter(unescaped(s.out)).ErrorWriter(s.err) // kingpin needs the file to find the width of the terminal.
 	return app, slices.Concat([]command{
 		serveCommand(app),
