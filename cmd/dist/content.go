@@ -47,25 +47,36 @@ func (r *release) shared(ctx context.Context, work string) ([]file, error) {
 		{path: "barograph.yml", mode: 0o644, body: ownFile("barograph.yml")},
 		{path: "barograph.service", mode: 0o644, body: ownFile("barograph.service")},
 	}
-	for _, dir := range []string{"docs/examples", "docs/grafana"} {
-		err := filepath.WalkDir(filepath.Join(r.root, dir), func(name string, d fs.DirEntry, err error) error {
-			if err != nil || d.IsDir() || filepath.Ext(name) == ".go" { // A Go file embeds the dashboards.
-				return err
-			}
-			body, err := os.ReadFile(name)
-			if err != nil {
-				return err
-			}
-			below, err := filepath.Rel(filepath.Join(r.root, "docs"), name)
-			all = append(all, file{path: filepath.ToSlash(below), mode: 0o644, body: body})
+	manual, err := r.manualFiles()
+	if err != nil {
+		return nil, err
+	}
+	printed, err := r.printed(ctx, work)
+	return slices.Concat(all, manual, printed), err
+}
+
+// manualFiles returns the manual, to which messages refer, and the changelog. The examples and dashboards are also at the top,
+// since they are meant to be used.
+func (r *release) manualFiles() (all []file, _ error) {
+	checkout := os.DirFS(r.root)
+	add := func(path string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() || filepath.Ext(path) == ".go" { // A Go file embeds the dashboards.
 			return err
-		})
-		if err != nil {
+		}
+		body, err := fs.ReadFile(checkout, path)
+		all = append(all, file{path: path, mode: 0o644, body: body})
+		if strings.HasPrefix(path, "docs/examples/") || strings.HasPrefix(path, "docs/grafana/") {
+			all = append(all, file{path: strings.TrimPrefix(path, "docs/"), mode: 0o644, body: body})
+		}
+		return err
+	}
+
+	for _, top := range []string{"CHANGELOG.md", "docs"} {
+		if err := fs.WalkDir(checkout, top, add); err != nil {
 			return nil, err
 		}
 	}
-	printed, err := r.printed(ctx, work)
-	return append(all, printed...), err
+	return all, nil
 }
 
 // tarball writes files below a folder that is named after the tarball.

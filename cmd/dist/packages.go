@@ -24,6 +24,8 @@ var places = []struct{ from, to string }{
 	{"completions/fish/", "/usr/share/fish/vendor_completions.d/"},
 	{"completions/zsh/", "{zsh}/"},
 	{"man/", "/usr/share/man/man1/"},
+	{"docs/", "/usr/share/doc/barograph/docs/"},
+	{"CHANGELOG.md", "/usr/share/doc/barograph/CHANGELOG.md"},
 	{"grafana/", "/usr/share/barograph/grafana/"},
 	{"examples/", "/usr/share/barograph/examples/"},
 }
