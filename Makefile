@@ -108,6 +108,7 @@ lint: go ## run the Go linters
 
 generate: go ## write the docs that are made from the code
 	$(GO) test -count=1 -run TestDocs ./cmd/barograph/node/ ./cmd/barograph/access/ -golden
+	$(GO) test -count=1 -run TestDocsOfCommands ./cmd/barograph/ -golden
 
 tidy: go ## tidy go.mod; a test of a dependency needs a module that is gone, hence -e
 	$(GO) mod tidy -e
@@ -219,13 +220,17 @@ timing: go ## check the limits on real time of the end-to-end tests; needs an id
 
 ##@ Packaging
 
-.PHONY: operator-test dist dist-test dist-dashboards dist-manifests dist-licences
+.PHONY: operator-test pods-test dist dist-test dist-dashboards dist-manifests dist-licences
 dist: go ## write all packages to bin/dist; ARGS='-platforms linux/amd64' writes fewer
 	cd cmd/dist && $(GO) run . -version '$(VERSION)' $(ARGS)
 
 dist-test: ## install and run what `make dist` has written; as root on Debian
 	cmd/dist/install-tools
 	cd cmd/dist && PATH="$$PATH:$${XDG_CACHE_HOME:-$$HOME/.cache}/barograph/kubernetes/bin" $(GO) test -tags dist -count=1 -timeout 60m -v ./...
+
+pods-test: ## follow the manual with the Helm chart, on a real kubelet in an emulated guest; as root on Debian (amd64)
+	cmd/dist/install-tools pods
+	cd cmd/dist && $(GO) test -tags dist -count=1 -timeout 3h -run '^TestPods$$' -v . -pods.run
 
 operator-test: build ## let prometheus-operator run a cluster, with `operator` and `prometheus-config-reloader` from PATH
 	cmd/dist/install-tools kubernetes

@@ -10,14 +10,14 @@ import (
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
-// docs/configuration.md has every flag of serve.
+// docs/reference/configuration.md has every flag of serve.
 func TestDocsOfFlags(t *testing.T) {
 	testenv.NoRace(t)
-	text, err := os.ReadFile("../../docs/configuration.md")
+	text, err := os.ReadFile("../../docs/reference/configuration.md")
 	require.NoError(t, err)
 	_, commands := newApp(streams{out: io.Discard, err: io.Discard})
 	require.Equal(t, "serve", commands[0].clause.FullCommand())
 	for _, f := range commands[0].clause.Model().Flags {
-		require.Contains(t, string(text), "| `--"+f.Name+"` |", "docs/configuration.md lacks --%s", f.Name)
+		require.Contains(t, string(text), "| `--"+f.Name+"` |", "docs/reference/configuration.md lacks --%s", f.Name)
 	}
 }

@@ -69,7 +69,7 @@ func TestExamplesAreTested(t *testing.T) {
 func TestExamplesOfOurMetrics(t *testing.T) {
 	text, err := os.ReadFile(examples + "barograph.alerts.yml")
 	require.NoError(t, err)
-	listed, err := os.ReadFile("../../docs/metrics.md")
+	listed, err := os.ReadFile("../../docs/reference/metrics.md")
 	require.NoError(t, err)
 	known := string(listed)
 	all := regexp.MustCompile(`barograph_[a-z_]+`).FindAllString(string(text), -1)

@@ -42,14 +42,18 @@ var (
 	fencedBlock = regexp.MustCompile("(?ms)^```.*?^```")
 	heading     = regexp.MustCompile(`(?m)^#+ (.*)$`)
 	markedLink  = regexp.MustCompile(`\]\(([^)\s]+)\)`)
+	ownAnchor   = regexp.MustCompile(`<a id="([^"]+)">`)
 	noAnchor    = regexp.MustCompile(`[^\p{L}\p{N} _-]`)
 )
 
-// anchors returns the anchors that GitHub gives to the headings of a page.
+// anchors returns the anchors that GitHub gives to the headings of a page, and those that the page sets itself.
 func anchors(text string) map[string]bool {
 	all := map[string]bool{}
 	for _, m := range heading.FindAllStringSubmatch(fencedBlock.ReplaceAllString(text, ""), -1) {
 		all[strings.ReplaceAll(noAnchor.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-")] = true
+	}
+	for _, m := range ownAnchor.FindAllStringSubmatch(text, -1) {
+		all[m[1]] = true
 	}
 	return all
 }
@@ -77,6 +81,33 @@ func TestDocsOfLinks(t *testing.T) {
 	}
 	require.Empty(t, dead)
 	require.Greater(t, links, 100)
+}
+
+// The index has a link to each page of the manual.
+func TestDocsOfIndex(t *testing.T) {
+	testenv.NoRace(t)
+	pages := manual(t)
+	for path := range pages {
+		page, inDocs := strings.CutPrefix(path, "docs/")
+		if inDocs && page != "README.md" && !strings.HasPrefix(page, "formats/") && !strings.HasPrefix(page, "decisions/") {
+			require.True(t, strings.Contains(pages["docs/README.md"], "]("+page+")"), "docs/README.md lacks %s", page)
+		}
+	}
+}
+
+// Each error ID that the code spells out has an anchor. Package ingest checks those that it composes.
+func TestDocsOfErrorIDs(t *testing.T) {
+	testenv.NoRace(t)
+	known := anchors(manual(t)["docs/errors.md"])
+	id := regexp.MustCompile(`\((err-barograph-[a-z-]*[a-z])\)|Unavailable\(w, "([a-z]+)"`)
+	found := 0
+	for path, text := range source(t) {
+		for _, m := range id.FindAllStringSubmatch(text, -1) {
+			found++
+			require.True(t, known[m[1]] || known["err-barograph-"+m[2]], "%s: %s", path, m[0])
+		}
+	}
+	require.Greater(t, found, 5)
 }
 
 // source returns all Go code except for tests, by path.
@@ -168,13 +199,13 @@ func keysOf(typ reflect.Type, prefix string, all map[string]bool) {
 func TestDocsOfNames(t *testing.T) {
 	testenv.NoRace(t)
 	pages := manual(t)
-	metrics := pages["docs/metrics.md"]
+	metrics := pages["docs/reference/metrics.md"]
 	_, commands := newApp(streams{out: io.Discard, err: io.Discard})
 	flags := map[string]bool{}
 	for _, f := range commands[0].clause.Model().Flags {
 		flags["--"+f.Name] = true
 	}
-	for _, m := range regexp.MustCompile("(?m)^\\| (`--.*`) \\| [^|]*\\|$").FindAllStringSubmatch(pages["docs/configuration.md"], -1) {
+	for _, m := range regexp.MustCompile("(?m)^\\| (`--.*`) \\| [^|]*\\|$").FindAllStringSubmatch(pages["docs/reference/configuration.md"], -1) {
 		for _, name := range strings.Split(m[1], ", ") { // The list of Prometheus' flags that have another name, or none.
 			flags[strings.Trim(name, "`")] = true
 		}
@@ -231,7 +262,7 @@ func TestDocsOfSharedNames(t *testing.T) {
 		case line == "":
 			continue
 		case strings.HasPrefix(line, "# files"):
-			page = pages["docs/node.md"]
+			page = pages["docs/operations/node.md"]
 			continue
 		case line[0] == '#':
 			continue

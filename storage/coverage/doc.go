@@ -10,5 +10,5 @@
 // The policy travels in the context, because reads pass through Prometheus' interfaces. Reads may be nested: the innermost policy
 // decides, and the enclosing reads lack whatever it has accepted.
 //
-// docs/coverage.md has the table, and the form of a Coverage in HTTP responses.
+// docs/reference/coverage.md has the table, and the form of a Coverage in HTTP responses.
 package coverage

@@ -38,7 +38,7 @@ func TestDocsHaveTheTable(t *testing.T) {
 		}
 	}
 
-	manual, err := os.ReadFile("../../docs/coverage.md")
+	manual, err := os.ReadFile("../../docs/reference/coverage.md")
 	require.NoError(t, err)
 	require.Contains(t, string(manual), want.String()+"\n\n")
 }

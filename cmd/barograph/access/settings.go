@@ -21,7 +21,7 @@ import (
 // Anonymous is the name of the user of requests without credentials.
 const Anonymous = "anonymous"
 
-// Settings are the section barograph.access. docs/configuration.md explains each key.
+// Settings are the section barograph.access. docs/reference/configuration.md explains each key.
 type Settings struct {
 	// Enabled is false to open a node on purpose. The other keys are then ignored. The default is true.
 	Enabled *bool          `yaml:"enabled,omitempty"`

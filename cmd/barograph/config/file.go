@@ -34,7 +34,7 @@ import (
 const maxFileBytes = 16 << 20
 
 // File is the configuration file: prometheus.yml's own syntax, and everything of Barograph's own
-// under one key. It is immutable once loaded. docs/configuration.md explains each key.
+// under one key. It is immutable once loaded. docs/reference/configuration.md explains each key.
 type File struct {
 	Global            Global             `yaml:"global"`
 	Runtime           Runtime            `yaml:"runtime,omitempty"`

@@ -184,9 +184,9 @@ func FuzzParseFile(f *testing.F) {
 	})
 }
 
-// docs/configuration.md names every key of the configuration file as `path.to.key`.
+// docs/reference/configuration.md names every key of the configuration file as `path.to.key`.
 func TestDocsOfKeys(t *testing.T) {
-	text, err := os.ReadFile("../../../docs/configuration.md")
+	text, err := os.ReadFile("../../../docs/reference/configuration.md")
 	require.NoError(t, err)
 	var keys func(prefix string, typ reflect.Type)
 	keys = func(prefix string, typ reflect.Type) {
@@ -200,7 +200,7 @@ func TestDocsOfKeys(t *testing.T) {
 				keys(path+".", f.Type)
 				continue
 			}
-			require.Contains(t, string(text), "`"+path+"`", "docs/configuration.md lacks %s", path)
+			require.Contains(t, string(text), "`"+path+"`", "docs/reference/configuration.md lacks %s", path)
 		}
 	}
 	keys("", reflect.TypeFor[File]())

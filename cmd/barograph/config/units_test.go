@@ -20,7 +20,7 @@ func TestSizesAsPeopleWriteThem(t *testing.T) {
 	}
 }
 
-// Negative limits work as docs/configuration.md describes.
+// Negative limits work as docs/reference/configuration.md describes.
 func TestNegativeLimits(t *testing.T) {
 	f, err := parseFile("f.yml", []byte(`barograph:
   limits: {import_bytes: -1, in_flight_bytes: -1, label_name_bytes: -1, label_value_bytes: -1, metadata_bytes: -1, active_series: -1}

@@ -100,7 +100,7 @@ func flinkReads(t *testing.T, a promv1.API) {
 // documentedSettings returns the reporter's settings in the manual, except those that startFlink makes itself.
 func documentedSettings(t *testing.T) (settings []string) {
 	t.Helper()
-	text, err := os.ReadFile("../../../docs/moving-from-a-pushgateway.md")
+	text, err := os.ReadFile("../../../docs/start/moving-from-a-pushgateway.md")
 	require.NoError(t, err)
 	for line := range strings.Lines(string(text)) {
 		s, ok := strings.CutPrefix(strings.TrimSpace(line), flinktest.Reporter)

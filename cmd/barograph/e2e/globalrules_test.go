@@ -51,7 +51,7 @@ groups:
   - {alert: AllSessions, expr: "sessions:partial > 100"}
 `
 
-// globalConfig is the configuration of a region that runs the rules, as docs/rules.md describes it.
+// globalConfig is the configuration of a region that runs the rules, as docs/guides/rules.md describes it.
 const globalConfig = `
 global:
   scrape_interval: 2s

@@ -39,39 +39,61 @@ func TestReadme(t *testing.T) {
 	require.Empty(t, p.left)
 }
 
-// The commands in docs/cluster.md start a cluster on one machine, which survives the death of a node.
-func TestTryingACluster(t *testing.T) {
+// The commands of the tutorial make an alert fire on one node, and in a cluster after the death of a node.
+func TestTutorial(t *testing.T) {
 	beside(t)
 	testenv.Program(t, "curl")
 	if !ownLocalhost(t) {
 		return
 	}
-	p := openPage(t, "cluster.md")
+	p := openPage(t, "start/tutorial.md")
+	p.next("export PATH") // Each command of a page gets that path, and runs in an empty directory.
 	t.Cleanup(func() {
-		for _, name := range []string{"n1", "n2", "n3"} {
+		for _, name := range []string{"single", "n1", "n2", "n3"} {
 			if pid := p.pid(name); pid > 0 {
 				_ = syscall.Kill(pid, syscall.SIGKILL)
 			}
 		}
 	})
+	startNodes := func(begin string) {
+		cmd := p.next(begin)
+		logTo(t, cmd, filepath.Join(p.dir, "log")) // The nodes keep this output open.
+		require.NoError(t, cmd.Run())
+	}
+	const firing = `ALERTS +BackupFailed +firing +db1 +backup `
 
-	start := p.next("mkdir -p data")
-	logTo(t, start, filepath.Join(p.dir, "log")) // The nodes keep this output open.
-	require.NoError(t, start.Run())
-	eventually(t, time.Minute, "all nodes store their metrics", func() bool {
-		v := now(t, newAPI(t, "127.0.0.1:11213"), "count(up)")
-		return len(v) == 1 && v[0].Value == 3
-	})
-	require.Regexp(t, `(?s)n1 .*n2 .*n3 .*\b3\b`, p.run("barograph cluster status"))
-	require.Regexp(t, `\b3\b`, p.run("kill -9"))
-	p.run("kill $(cat")
+	p.run("cat >prometheus.yml")
+	require.Contains(t, p.run("barograph check config"), "valid, with 1 route, 1 receiver and 0 inhibition rules")
+	startNodes("barograph serve")
+	require.Regexp(t, `backup_success +db1 +backup .* 0\n`, p.run("echo"))
+	p.repeat("barograph query instant ALERTS", firing)
+	p.run("kill $(cat single.pid)")
+	eventually(t, time.Minute, "the node has stopped", func() bool { return !running(p.pid("single")) })
+
+	startNodes("for i in 1 2 3")
+	p.repeat("barograph cluster status", `(?s)n1 .*n2 .*n3 .*All shards are complete`)
+	p.run("echo")
+	p.repeat("barograph query instant", firing)
+	p.repeat("barograph cluster status", `n3 is dead.*Writes and queries continue without it`)
+	p.run("kill $(cat n1.pid")
 	eventually(t, time.Minute, "the nodes have stopped", func() bool { return !running(p.pid("n1")) && !running(p.pid("n2")) })
 	require.Empty(t, p.left)
 }
 
+// repeat runs the next command until its output matches a pattern, as a reader would who is told to wait.
+func (p *page) repeat(begin, pattern string) {
+	p.t.Helper()
+	from := p.left
+	eventually(p.t, 2*time.Minute, begin+" prints "+pattern, func() bool {
+		p.left = from
+		out, _ := p.next(begin).CombinedOutput() // The status fails while there is a problem.
+		return regexp.MustCompile(pattern).Match(out)
+	})
+}
+
 // pid returns the process ID of a node, which the page's commands have written to a file.
 func (p *page) pid(name string) int {
-	text, _ := os.ReadFile(filepath.Join(p.dir, "data", name+".pid"))
+	text, _ := os.ReadFile(filepath.Join(p.dir, name+".pid"))
 	pid, _ := strconv.Atoi(strings.TrimSpace(string(text)))
 	return pid
 }

@@ -89,8 +89,8 @@ func (p *page) done() {
 	}
 }
 
-// The commands in docs/moving-from-prometheus.md work as typed, there and back, together with those of
-// docs/moving-from-a-pushgateway.md.
+// The commands in docs/start/moving-from-prometheus.md work as typed, there and back, together with those of
+// docs/start/moving-from-a-pushgateway.md.
 func TestMovingFromPrometheus(t *testing.T) {
 	t.Parallel()
 	prometheus, exporter, pushgateway := testenv.Program(t, "prometheus"), testenv.Program(t, "prometheus-node-exporter"), testenv.Program(t, "prometheus-pushgateway")
@@ -98,7 +98,7 @@ func TestMovingFromPrometheus(t *testing.T) {
 	if !ownLocalhost(t) {
 		return
 	}
-	p, g := openPage(t, "moving-from-prometheus.md"), openPage(t, "moving-from-a-pushgateway.md")
+	p, g := openPage(t, "start/moving-from-prometheus.md"), openPage(t, "start/moving-from-a-pushgateway.md")
 	g.dir = p.dir
 	require.NoError(t, os.CopyFS(p.dir, os.DirFS("testdata/article")))
 	config, err := os.ReadFile(filepath.Join(p.dir, "prometheus.yml"))
@@ -171,7 +171,7 @@ func graph(t *testing.T, a promv1.API, begin time.Time) []model.SamplePair {
 	return m[0].Values
 }
 
-// The commands in docs/moving-from-a-pushgateway.md work as typed, there and back.
+// The commands in docs/start/moving-from-a-pushgateway.md work as typed, there and back.
 func TestMovingFromAPushgateway(t *testing.T) {
 	t.Parallel()
 	pushgateway := testenv.Program(t, "prometheus-pushgateway")
@@ -180,7 +180,7 @@ func TestMovingFromAPushgateway(t *testing.T) {
 		return
 	}
 	const port = "localhost:9091"
-	p := openPage(t, "moving-from-a-pushgateway.md")
+	p := openPage(t, "start/moving-from-a-pushgateway.md")
 	old := p.other("http://"+port+"/-/ready", pushgateway, "--persistence.file=")
 	require.NoError(t, push.New(port, "backup").Grouping("instance", "db-1").
 		Gatherer(gathered(family("backup_bytes", dto.MetricType_GAUGE, gauge(5e9, "disk", "a")))).Push())

@@ -85,7 +85,7 @@ func TestUndoingADeletion(t *testing.T) {
 	require.Equal(t, all, firstCount(t, load, spare))
 }
 
-// The commands in docs/backup.md work as typed.
+// The commands in docs/operations/backup.md work as typed.
 func TestBackupManual(t *testing.T) {
 	beside(t)
 	testenv.Program(t, "curl")
@@ -93,7 +93,7 @@ func TestBackupManual(t *testing.T) {
 		return
 	}
 	const ready = "http://localhost:11013/-/ready"
-	p := openPage(t, "backup.md")
+	p := openPage(t, "operations/backup.md")
 	p.run("cat > barograph.yml")
 	node := p.serve("barograph serve", ready)
 	eventually(t, time.Minute, "the node stores its own metrics", func() bool { return len(now(t, newAPI(t, "localhost:11013"), "up")) > 0 })

@@ -43,7 +43,7 @@ const shortMonth = "upgrade roll-back upgrade limit-size add+crash wait+delete m
 const monthLimit = 15 * time.Minute
 
 // TestMonthOfOperations has an operator run the procedures of the manual on a cluster under load, and make mistakes. The
-// guarantees must hold in every state, not only once all is well again. docs/testing.md says how time passes.
+// guarantees must hold in every state, not only once all is well again. docs/internals/testing.md says how time passes.
 func TestMonthOfOperations(t *testing.T) {
 	testenv.NoRace(t)
 	bubble.NeedStalls(t)

@@ -161,7 +161,7 @@ func (p *simPoster) run(ctx context.Context) {
 	p.alerts(24*time.Hour, "Renewed")
 }
 
-// verifyNotifications checks the promises of docs/notifications.md.
+// verifyNotifications checks the promises of docs/guides/notifications.md.
 func (p *simPoster) verifyNotifications(w *simWebhook, outside *simAlertmanager) {
 	time.Sleep(20 * time.Second)
 	var status struct{ Dispatcher string }

@@ -48,7 +48,7 @@ func TestMetricHistory(t *testing.T) {
 
 // All watched metrics exist, with the right type, and no others can be read. The page is generated from a node's registry.
 func TestWatchedMetricsExist(t *testing.T) {
-	text, err := os.ReadFile("../../../docs/metrics.md")
+	text, err := os.ReadFile("../../../docs/reference/metrics.md")
 	require.NoError(t, err)
 	for name, counter := range watchedMetrics {
 		kind := "gauge"

@@ -203,8 +203,10 @@ func TestKinds(t *testing.T) {
 	manual, err := os.ReadFile("../../../docs/operating.md")
 	require.NoError(t, err)
 	var documented, all []string
-	for _, m := range regexp.MustCompile("(?m)^\\| `([a-z-]+)` \\| (critical|warning|info) \\|").FindAllStringSubmatch(string(manual), -1) {
-		documented = append(documented, m[1]+" "+m[2])
+	for _, m := range regexp.MustCompile("(?m)^\\| <a id=\"([a-z-]+)\"></a>`([a-z-]+)` \\| (critical|warning|info) \\|").FindAllStringSubmatch(string(manual), -1) {
+		anchor, id, severity := m[1], m[2], m[3]
+		require.Equal(t, id, anchor)
+		documented = append(documented, id+" "+severity)
 	}
 	for _, k := range kinds {
 		all = append(all, k.id+" "+string(k.severity))
