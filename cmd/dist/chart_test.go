@@ -173,6 +173,7 @@ func TestChartChecksItsOwnCopies(t *testing.T) {
 	require.Equal(t, []string{"check", "config", "--storage.retention=30d,5m:1y", "--enable-feature=a", "--enable-feature=b", "/etc/barograph/barograph.yml"},
 		convert[[]string](t, field(check, "spec.containers.config.args")))
 	require.NotNil(t, field(check, "spec.containers.alertmanager"))
+	require.Subset(t, field(check, "spec.containers.flags.args"), []string{"serve", "--log.format=json", "--help"})
 	require.Equal(t, "barograph-check", field(check, "spec.volumes.config.configMap.name"))
 	require.Equal(t, true, field(check, "spec.volumes.ca.configMap.optional"))
 	require.Nil(t, field(check, "spec.volumes.scratch"), "a node may hold the claim")

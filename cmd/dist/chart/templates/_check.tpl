@@ -34,9 +34,10 @@ another pod may hold it.
 {{- $volumes := list (dict "name" "config" "configMap" (dict "name" $own)) }}
 {{- $mounts := list (dict "name" "config" "mountPath" "/etc/barograph") }}
 
-{{- if (.Values.alertmanager).config }}
-{{- $sources := list (dict "secret" (dict "name" $own)) }}
-{{- with .Values.alertmanager.secretName }}{{ $sources = prepend $sources (dict "secret" (dict "name" . "optional" true)) }}{{ end }}
+{{- $sources := list }}
+{{- with (.Values.alertmanager).secretName }}{{ $sources = append $sources (dict "secret" (dict "name" . "optional" true)) }}{{ end }}
+{{- if (.Values.alertmanager).config }}{{ $sources = append $sources (dict "secret" (dict "name" $own)) }}{{ end }}
+{{- if $sources }}
 {{- $volumes = append $volumes (dict "name" "alertmanager" "projected" (dict "sources" $sources)) }}
 {{- $mounts = append $mounts (dict "name" "alertmanager" "mountPath" "/etc/barograph-alertmanager") }}
 {{- end }}

@@ -32,7 +32,7 @@ app.kubernetes.io/name: {{ include "barograph.name" . }}
 
 {{/* The configuration file: config, with the users, the backup, the dashboards, the rule files and the jobs for Kubernetes added. */}}
 {{- define "barograph.config" -}}
-{{- $config := deepCopy .Values.config }}
+{{- $config := deepCopy (default dict .Values.config) }}
 {{- with .Values.users }}{{ $_ := mergeOverwrite $config (dict "barograph" (dict "access" (dict "users" .))) }}{{ end }}
 {{- with .Values.backup.url }}{{ $_ := mergeOverwrite $config (dict "barograph" (dict "backup" (dict "url" .))) }}{{ end }}
 {{- if or (.Values.dashboards).files (.Values.dashboards).configMaps }}
