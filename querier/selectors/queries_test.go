@@ -18,6 +18,7 @@ func TestDashboardQueries(t *testing.T) {
 		`rate(m{job=~"$all",mode="idle"}[$__rate_interval])`: `rate(m{mode="idle"}[5m])`,
 		`quantile by (${by}) ($q, m) / $__range_s`:           `quantile by (job) (0.9, m) / 3600`,
 		`label_replace(m, "a", "b", "c", "\"")`:              `label_replace(m, "a", "b", "c", "\"")`,
+		`label_replace(m, "a", "$1:${2}", "c", "(.)(.)")`:    `label_replace(m, "a", "$1:${2}", "c", "(.)(.)")`,
 		`sum by ($all) (m)`:                                  skipped,
 		`{job="$all"}`:                                       skipped,
 		`{__name__="$all",job="a"}`:                          skipped,

@@ -15,6 +15,8 @@ const (
 
 var (
 	variable = regexp.MustCompile(variablePattern)
+	// captureGroup matches what looks like a variable, but is an argument of label_replace.
+	captureGroup = regexp.MustCompile(`^\$(?:\d+|\{\d+\})$`)
 	// token matches a string, or a word that may contain variables.
 	token = regexp.MustCompile(stringPattern + `|(?:[\w:]|` + variablePattern + `)+`)
 	// numbers matches the values of a variable that only has numbers or durations.
@@ -53,7 +55,12 @@ func withoutVariables(query string, numeric map[string]bool) string {
 				return "1"
 			}
 		}
-		return variable.ReplaceAllString(text, placeholder)
+		return variable.ReplaceAllStringFunc(text, func(reference string) string {
+			if captureGroup.MatchString(reference) {
+				return reference
+			}
+			return placeholder
+		})
 	})
 	query = durations.ReplaceAllStringFunc(query, func(text string) string { return duration.ReplaceAllString(text, "5m") })
 	query = lastScalar.ReplaceAllString(firstScalar.ReplaceAllString(query, "${1}1$2"), "${1}1$2")

@@ -126,16 +126,18 @@ func TestSeparable(t *testing.T) {
 	}
 }
 
-func TestThresholdOperands(t *testing.T) {
+func TestOperands(t *testing.T) {
 	for query, want := range map[string][]string{
 		"rate(a[1m]) > 1":                       {"rate(a[1m])"},
 		"(1 < rate(a[1m])) and rate(b[1m]) > 0": {"rate(a[1m])", "rate(b[1m])"},
-		"rate(a[1m]) > rate(b[1m])":             nil,
-		"up == 0":                               nil,
+		"rate(a[1m]) > 2 * rate(a[1h])":         {"rate(a[1m])", "2 * rate(a[1h])"},
+		"count(rate(a[1m]) > 1) > 0":            {"rate(a[1m])"},
+		"(sum(rate(a[1m])) or b) > 1":           {"sum(rate(a[1m]))", "b"},
+		"absent(rate(a[1m]))":                   {"rate(a[1m])"},
 		"max_over_time((rate(a[1m]) > 1)[1h:])": nil,
 	} {
 		var got []string
-		for _, operand := range thresholdOperands(parse(t, query)) {
+		for _, operand := range operands(parse(t, query)) {
 			got = append(got, operand.String())
 		}
 		require.Equal(t, want, got, query)

@@ -16,11 +16,11 @@ import (
 )
 
 const (
-	// usualListLimit is the default of VictoriaMetrics' -search.maxTagValues.
-	usualListLimit = 100_000
 	// maxListDivisions is how often a list of metrics that is cut off may be divided. Each division may gain only half a list.
 	maxListDivisions = 64
 )
+
+var errListCutOff = errors.New("the source cuts off its list of metrics; raise its -search.maxTagValues, or compare some at a time with --match")
 
 // lookUp calls visit for each value of a label, or for each label name if label is "". The response may include series outside the
 // span, or lack values, which callers that only look for a way to divide a request can do with. A retry starts over, so visit may
@@ -72,29 +72,38 @@ func (s *server) lookUpMetrics(ctx context.Context, in selection, visit func(str
 		return err
 	}
 
-	// VictoriaMetrics cuts off a long list without saying so. That shows only if the halves of the list have further names. If
-	// they have too many series to ask for, the length is all there is to go by.
-	err = s.lookUpHalves(ctx, in, listed, len(listed.names))
-	if errors.Is(err, errTooLarge) && len(listed.names) < usualListLimit {
-		return nil
-	}
-	return err
+	// VictoriaMetrics cuts off a long list without saying so. That shows only if the parts of the list have further names.
+	return s.lookUpParts(ctx, in, listed, len(listed.names))
 }
 
-// lookUpHalves lists the metrics below and above the median of a list. It divides a half again that reaches the limit.
-func (s *server) lookUpHalves(ctx context.Context, in selection, listed *nameList, limit int) error {
+// lookUpParts lists the metrics of a selection in parts, given some of their names. It divides a part again if its list reaches
+// the limit, or if it has too many series to ask for.
+func (s *server) lookUpParts(ctx context.Context, in selection, known *nameList, limit int) error {
 	if in.divisions == maxListDivisions {
-		return fmt.Errorf("the source cuts off its lists at %d metrics; raise its -search.maxTagValues, or compare some at a time with --match", limit)
+		return errListCutOff
 	}
-	for _, half := range listed.sample.partition(2) {
-		part, more := in.narrow(half), newNameList(listed.visit)
-		if err := s.lookUpExactly(ctx, model.MetricNameLabel, part, more.add); err != nil {
-			return err
+	parts := known.sample.partition(2)
+	if len(known.names) == 1 {
+		for name := range known.names {
+			parts = []selector{{labels.MustNewMatcher(labels.MatchNotEqual, model.MetricNameLabel, name)}}
 		}
-		if len(more.names) < limit {
+	}
+
+	for _, matchers := range parts {
+		part, more := in.narrow(matchers), newNameList(known.visit)
+		err := s.lookUpExactly(ctx, model.MetricNameLabel, part, more.add)
+		switch {
+		case errors.Is(err, errTooLarge):
+			if more, err = known.within(part); err == nil && len(more.names) == 0 {
+				return errListCutOff // Those series belong to metrics that no list has had.
+			}
+		case err == nil && len(more.names) < limit:
 			continue
 		}
-		if err := s.lookUpHalves(ctx, part, more, limit); err != nil {
+		if err == nil {
+			err = s.lookUpParts(ctx, part, more, limit)
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -116,6 +125,20 @@ func (l *nameList) add(name string) error {
 	l.names[name] = true
 	l.sample.add(name)
 	return l.visit(name)
+}
+
+// within returns the names that a selection allows.
+func (l *nameList) within(in selection) (*nameList, error) {
+	part := newNameList(l.visit)
+	for name := range l.names {
+		if !in.allows(model.MetricNameLabel, name) {
+			continue
+		}
+		if err := part.add(name); err != nil {
+			return nil, err
+		}
+	}
+	return part, nil
 }
 
 // queryMetrics finds the names of metrics by a query, which reads all their samples.

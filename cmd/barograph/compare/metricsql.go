@@ -10,13 +10,15 @@ import (
 	"github.com/prometheus/prometheus/promql/parser"
 )
 
-// maxDeviation is the relative difference up to which MetricsQL excuses a point.
+// maxDeviation is the difference, relative to the larger value, up to which MetricsQL excuses a point.
 const maxDeviation = 0.1
 
 const (
 	adviceOnSyntax = "If the query uses MetricsQL, rewrite it in PromQL."
 	adviceOnRanges = "In PromQL, rate and similar functions need two samples within their range, and do not use the sample before it. " +
 		"Make each range at least four scrape intervals long."
+	adviceOnExtrapolation = "PromQL extrapolates from the samples within a range, whereas MetricsQL begins at the sample before it. " +
+		"The two differ less in a longer range. If the new values suit you, leave the query out of the comparison."
 	adviceOnNewCounters = "PromQL does not count the first value of a new series as an increase. Export counters as 0 before their first event."
 	adviceOnDips        = "PromQL takes even a small dip of a counter for a reset. Use resets() to find such dips, and scrape each series only once."
 	adviceOnVMRange     = "histogram_quantile cannot read buckets with the label vmrange, which is also how VictoriaMetrics stores native " +
@@ -46,7 +48,8 @@ func (d *deviation) count(source, barograph []float64) {
 }
 
 func isClose(want, got float64) bool {
-	return near(want, got) || !math.IsInf(want, 0) && math.Abs(got-want) <= maxDeviation*math.Abs(want)
+	difference, larger := math.Abs(got-want), max(math.Abs(want), math.Abs(got))
+	return near(want, got) || !math.IsInf(larger, 0) && difference <= (maxDeviation+tolerance)*larger
 }
 
 func (d deviation) far() int64 { return d.missing + d.extra + d.apart }
@@ -93,7 +96,11 @@ func (d deviation) advice(expr parser.Expr) (all []string) {
 		return []string{adviceOnVMRange}
 	}
 	if calls("rate", "irate", "increase", "delta", "idelta", "deriv", "changes", "predict_linear") {
-		all = append(all, adviceOnRanges)
+		if d.missing > d.apart {
+			all = append(all, adviceOnRanges)
+		} else {
+			all = append(all, adviceOnExtrapolation)
+		}
 	}
 	if calls("increase", "changes", "delta") {
 		all = append(all, adviceOnNewCounters)
@@ -111,52 +118,79 @@ func (d deviation) advice(expr parser.Expr) (all []string) {
 }
 
 // compareOperands looks for an alert that can no longer fire, although its results agree because it fires in neither server. That
-// is so if Barograph mostly lacks the series that it compares with a threshold.
+// is so if Barograph mostly lacks the series that it compares.
 func (c *comparison) compareOperands(ctx context.Context, query Query, expr parser.Expr) ([]Finding, error) {
-	for _, operand := range thresholdOperands(expr) {
-		var engines divergence
-		for _, t := range instants(c.span, c.opts.Points) {
-			q := question{text: operand.String(), expr: operand, t: t, change: anySpelling}
-			m, err := c.ask(ctx, q)
-			if isFatal(err) {
-				return nil, err
-			}
-			if err != nil {
-				detail := fmt.Sprintf("evaluate %s: %v", operand, err)
-				return []Finding{{Status: Unchecked, Where: query.Where, Query: query.Text, Time: utc(t), Detail: detail}}, nil
-			}
-			if !m.downsampled {
-				engines.add(t, &m)
+	for _, operand := range operands(expr) {
+		if operand == expr {
+			continue
+		}
+		if c.source.victoria && contains(operand, differsInMetricsQL) {
+			if f, err := c.findMissing(ctx, query, question{text: operand.String(), expr: operand, change: anySpelling}); f != nil || err != nil {
+				return f, err
 			}
 		}
 
-		if 2*engines.missing > engines.points {
-			f := engines.finding(query, operand)
-			f.Detail = fmt.Sprintf("the alert may never fire: Barograph lacks %d of the %d points of %s", engines.missing, engines.points, operand)
-			return []Finding{f}, nil
+		advice := spellingAdvice(operand)
+		if advice == "" {
+			continue
+		}
+		f, err := c.findMissing(ctx, query, question{text: operand.String(), expr: operand, change: unchanged})
+		if len(f) > 0 && f[0].Status == Unexplained {
+			f[0].Status, f[0].Reason, f[0].Detail, f[0].Advice = Expected, BoundSpelling, advice, nil
+		}
+		if f != nil || err != nil {
+			return f, err
 		}
 	}
 	return nil, nil
 }
 
-// thresholdOperands returns the vectors that an expression compares with a scalar, if MetricsQL evaluates them in its own way. It
-// descends only through parentheses and set operators, below which all is evaluated at the time of the rule.
-func thresholdOperands(expr parser.Expr) []parser.Expr {
-	switch expr := expr.(type) {
-	case *parser.ParenExpr:
-		return thresholdOperands(expr.Expr)
-	case *parser.BinaryExpr:
-		if expr.Op.IsSetOperator() {
-			return append(thresholdOperands(expr.LHS), thresholdOperands(expr.RHS)...)
+// findMissing asks a question at all instants. It returns a finding if Barograph lacks most points, or if a request fails.
+func (c *comparison) findMissing(ctx context.Context, query Query, q question) ([]Finding, error) {
+	var engines divergence
+	for _, q.t = range instants(c.span, c.opts.Points) {
+		m, err := c.ask(ctx, q)
+		if isFatal(err) {
+			return nil, err
 		}
-		vector, scalar := expr.LHS, expr.RHS
-		if vector.Type() == parser.ValueTypeScalar {
-			vector, scalar = scalar, vector
+		if err != nil {
+			detail := fmt.Sprintf("evaluate %s: %v", q.text, err)
+			return []Finding{{Status: Unchecked, Where: query.Where, Query: query.Text, Time: utc(q.t), Detail: detail}}, nil
 		}
-		isThreshold := expr.Op.IsComparisonOperator() && vector.Type() == parser.ValueTypeVector && scalar.Type() == parser.ValueTypeScalar
-		if isThreshold && contains(vector, differsInMetricsQL) {
-			return []parser.Expr{vector}
+		if !m.downsampled {
+			engines.add(q.t, &m)
 		}
 	}
-	return nil
+	if 2*engines.missing <= engines.points {
+		return nil, nil
+	}
+
+	f := engines.finding(query, q.expr)
+	f.Detail = fmt.Sprintf("the alert may never fire: Barograph lacks %d of the %d points of %s", engines.missing, engines.points, q.text)
+	return []Finding{f}, nil
+}
+
+// operands returns the largest vectors within an expression that filter nothing, and so have series whether or not an alert
+// fires. It leaves out subqueries, whose parts are evaluated at other times.
+func operands(node parser.Node) (all []parser.Expr) {
+	if expr, ok := node.(parser.Expr); ok && expr.Type() == parser.ValueTypeVector && !contains(expr, filtersSeries) {
+		return []parser.Expr{expr}
+	}
+	if _, ok := node.(*parser.SubqueryExpr); ok {
+		return nil
+	}
+	for _, child := range parser.Children(node) {
+		all = append(all, operands(child)...)
+	}
+	return all
+}
+
+func filtersSeries(node parser.Node) bool {
+	switch node := node.(type) {
+	case *parser.BinaryExpr:
+		return node.Op.IsComparisonOperator() || node.Op.IsSetOperator()
+	case *parser.Call:
+		return strings.HasPrefix(node.Func.Name, "absent")
+	}
+	return false
 }

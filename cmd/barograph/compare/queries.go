@@ -47,8 +47,8 @@ func (c *comparison) compareQuery(ctx context.Context, query Query) ([]Finding, 
 	}
 
 	findings, err := c.compareInstants(ctx, query, expr)
-	failed := slices.ContainsFunc(findings, func(f Finding) bool { return f.Status != Expected })
-	if err != nil || failed || !query.Alert || !c.source.victoria {
+	reported := slices.ContainsFunc(findings, func(f Finding) bool { return f.Status != Expected || f.Detail != "" })
+	if err != nil || reported || !query.Alert {
 		return findings, err
 	}
 	dead, err := c.compareOperands(ctx, query, expr)

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
@@ -18,8 +17,11 @@ import (
 	"github.com/barograph-db/barograph/storage/textfile"
 )
 
-// maxRuleFileBytes leaves room for all PrometheusRules of a large cluster in one file.
-const maxRuleFileBytes = 64 << 20
+const (
+	// maxRuleFileBytes leaves room for all PrometheusRules of a large cluster in one file.
+	maxRuleFileBytes  = 64 << 20
+	maxDirectoryDepth = 16
+)
 
 // ruleExtensions are those of the files that are read in a directory.
 var ruleExtensions = []string{".json", ".rules", ".yaml", ".yml"}
@@ -27,7 +29,7 @@ var ruleExtensions = []string{".json", ".rules", ".yaml", ".yml"}
 // ReadRules returns the queries of a rule file, of the files in a directory, or of those that match a glob.
 //
 // It takes only names and expressions, from groups at any depth. So it also reads the files of vmalert, Thanos and mimirtool, and
-// Kubernetes objects such as PrometheusRule. A path without any rules yields a query that is skipped.
+// Kubernetes objects such as PrometheusRule and ConfigMap. A path without any rules yields a query that is skipped.
 func ReadRules(path string) ([]Query, error) {
 	files, err := ruleFiles(path)
 	if err != nil {
@@ -62,20 +64,38 @@ func ruleFiles(path string) ([]string, error) {
 			files = append(files, root)
 			continue
 		}
-
-		// Hidden entries include the second copy of each file in a mounted ConfigMap.
-		err := fs.WalkDir(os.DirFS(root), ".", func(name string, entry fs.DirEntry, err error) error {
-			hidden := err == nil && name != "." && strings.HasPrefix(entry.Name(), ".")
-			switch {
-			case hidden && entry.IsDir():
-				return fs.SkipDir
-			case err == nil && !hidden && !entry.IsDir() && slices.Contains(ruleExtensions, strings.ToLower(filepath.Ext(name))):
-				files = append(files, filepath.Join(root, name))
-			}
-			return err
-		})
+		found, err := filesBelow(root, maxDirectoryDepth)
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", root, err)
+			return nil, err
+		}
+		files = append(files, found...)
+	}
+	return files, nil
+}
+
+// filesBelow returns the files in a directory that may have rules. It follows symbolic links.
+func filesBelow(dir string, depth int) (files []string, _ error) {
+	if depth == 0 {
+		return nil, fmt.Errorf("%s: the directories are nested too deeply; is there a loop of links?", dir)
+	}
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return nil, err
+	}
+
+	for _, entry := range entries {
+		path := filepath.Join(dir, entry.Name())
+		info, err := os.Stat(path)
+		switch {
+		case strings.HasPrefix(entry.Name(), "."): // That includes the second copy of each file in a mounted ConfigMap.
+		case err == nil && info.IsDir():
+			below, err := filesBelow(path, depth-1)
+			if err != nil {
+				return nil, err
+			}
+			files = append(files, below...)
+		case slices.Contains(ruleExtensions, strings.ToLower(filepath.Ext(path))):
+			files = append(files, path)
 		}
 	}
 	return files, nil
@@ -108,9 +128,18 @@ func appendRules(dst []Query, path string, part any) []Query {
 		return dst
 	}
 
+	// A ConfigMap has its files as strings.
+	if text, ok := part.(string); ok {
+		var file map[string]any
+		if strings.Contains(text, "groups") && yaml.Unmarshal([]byte(text), &file) == nil {
+			return appendRules(dst, path, file["groups"])
+		}
+		return dst
+	}
+
 	fields := fieldsOf(part)
 	rules, hasRules := fields["rules"].([]any)
-	if !hasRules || fields["name"] == nil {
+	if !hasRules {
 		for _, key := range slices.Sorted(maps.Keys(fields)) {
 			dst = appendRules(dst, path, fields[key])
 		}
@@ -124,6 +153,7 @@ func appendRules(dst []Query, path string, part any) []Query {
 		q := Query{Where: path + ": rule " + cmp.Or(alert, record, "without a name"), Text: strings.TrimSpace(scalarText(rule["expr"])), Alert: alert != ""}
 		switch {
 		case alert+record+q.Text == "": // Other kinds of files have rules too.
+			dst = appendRules(dst, path, item)
 			continue
 		case q.Text == "":
 			q.Skipped = "the rule has no expr"

@@ -17,14 +17,16 @@ func writeFile(t *testing.T, path, text string) {
 func TestRuleFilesOfOtherPrograms(t *testing.T) {
 	const group = "{name: g, rules: [{alert: Down, expr: up == 0}]}"
 	for name, text := range map[string]string{
-		"Prometheus":          "groups: [" + group + "]",
-		"a byte-order mark":   "\ufeffgroups:\r\n- " + group + "\r\n",
-		"vmalert":             "groups: [{name: g, type: prometheus, concurrency: 2, rules: [{alert: Down, expr: up == 0, debug: true}]}]",
-		"Thanos":              "groups: [{name: g, partial_response_strategy: warn, rules: [{alert: Down, expr: up == 0}]}]",
-		"mimirtool":           "namespace: shop\ngroups: [" + group + "]",
-		"the rule API":        "2024: [" + group + "]",
-		"a PrometheusRule":    "kind: ClusterRole\nrules: [{verbs: [get]}]\n---\nkind: PrometheusRule\nspec: {groups: [" + group + "]}",
-		"a list from kubectl": `{"items": [{"spec": {"groups": [{"name": "g", "rules": [{"alert": "Down", "expr": "up == 0\n"}]}]}}]}`,
+		"Prometheus":             "groups: [" + group + "]",
+		"a byte-order mark":      "\ufeffgroups:\r\n- " + group + "\r\n",
+		"vmalert":                "groups: [{name: g, type: prometheus, concurrency: 2, rules: [{alert: Down, expr: up == 0, debug: true}]}]",
+		"Thanos":                 "groups: [{name: g, partial_response_strategy: warn, rules: [{alert: Down, expr: up == 0}]}]",
+		"mimirtool":              "namespace: shop\ngroups: [" + group + "]",
+		"the rule API":           "2024: [" + group + "]",
+		"a PrometheusRule":       "kind: ClusterRole\nrules: [{verbs: [get]}]\n---\nkind: PrometheusRule\nspec: {groups: [" + group + "]}",
+		"a ConfigMap":            "kind: ConfigMap\ndata:\n  a.yml: |\n    groups: [" + group + "]\n",
+		"a group without a name": "groups: [{rules: [{alert: Down, expr: up == 0}]}]",
+		"a list from kubectl":    `{"items": [{"spec": {"groups": [{"name": "g", "rules": [{"alert": "Down", "expr": "up == 0\n"}]}]}}]}`,
 	} {
 		path := filepath.Join(t.TempDir(), "rules")
 		writeFile(t, path, text)
@@ -70,4 +72,8 @@ func TestRuleDirectoriesAndGlobs(t *testing.T) {
 	}
 	_, err := ReadRules("rules/*.json")
 	require.ErrorIs(t, err, os.ErrNotExist)
+
+	require.NoError(t, os.Symlink("..", "rules/team/loop"))
+	_, err = ReadRules("rules")
+	require.ErrorContains(t, err, "loop of links")
 }

@@ -93,7 +93,7 @@ func (d *dips) String() string {
 	if more := len(metrics) - len(named); more > 0 {
 		named = append(named, "and "+counted(more, "more metric"))
 	}
-	return fmt.Sprintf("the imported counters have %s, as two scrapers of one target leave them. VictoriaMetrics ignores these, but PromQL "+
+	return fmt.Sprintf("the imported counters have %s, such as two scrapers of one target leave. VictoriaMetrics ignores these, but PromQL "+
 		"takes each for a reset, so rate and increase are far too high there. The values are unchanged: %s",
 		counted(d.total, "small dip"), strings.Join(named, ", "))
 }

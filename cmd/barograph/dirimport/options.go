@@ -50,7 +50,7 @@ type Options struct {
 	// read to add, and calls end before it prints the result. Warnings may be printed in between. It may be nil.
 	Progress func(total int64) (add func(samples int64), end func())
 
-	// Pause is how long the import waits after it has warned that it will copy overlapping scrapes, so that the user can interrupt it.
+	// Pause is how long the import waits after it has warned of harm that it is about to do, so that the user can interrupt it.
 	Pause time.Duration
 
 	// BufferBytes limits the memory for the chunks that are read from Barograph stores at a time, and that for each sort.

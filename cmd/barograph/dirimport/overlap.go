@@ -1,9 +1,8 @@
 package dirimport
 
 import (
+	"cmp"
 	"context"
-	"fmt"
-	"math"
 	"slices"
 	"time"
 
@@ -11,49 +10,69 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/barograph-db/barograph/cmd/barograph/urlsource"
-	"github.com/barograph-db/barograph/storage/backoff"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// maxScrapeInterval is the longest time between two samples that count as consecutive scrapes.
-const maxScrapeInterval = int64(5 * time.Minute / time.Millisecond)
+const (
+	// maxScrapeInterval is the longest time between two samples that count as consecutive scrapes.
+	maxScrapeInterval = int64(5 * time.Minute / time.Millisecond)
+	// maxPause is the longest time without overlapping scrapes within one period of them.
+	maxPause = int64(time.Hour / time.Millisecond)
+)
+
+// overlap is a time in which both servers have scraped a target.
+type overlap struct {
+	series.Span
+	target string
+}
 
 // warnOfOverlap warns if the server and the source have both scraped a target within the span. Their timestamps differ, so the
 // import would interleave the samples. A sender that writes to both does no harm, and neither does an earlier import.
-//
-// It compares the series up, from the newest day back to the one on which the server has no scrapes of its own.
 func (im *importer) warnOfOverlap(ctx context.Context, server *urlsource.Source, span series.Span) error {
+	newest, err := im.newestOverlap(ctx, server, span)
+	if err != nil || newest == nil {
+		return err
+	}
+
+	advice := "--end=" + flagTime(newest.Mint-1)
+	if span.Maxt-newest.Maxt > maxPause {
+		advice += " and once more with --start=" + flagTime(newest.Maxt+1)
+	}
+	im.warn("from %s to %s, both Barograph and the source have scraped targets such as %s. The import adds the source's samples "+
+		"between Barograph's, so that sum_over_time and count_over_time count that time twice. To avoid that, import with %s",
+		date(newest.Mint), date(newest.Maxt), newest.target, advice)
+	im.pause(ctx)
+	return nil
+}
+
+// newestOverlap compares the series up day by day, and returns the last period in which they overlap, or nil.
+func (im *importer) newestOverlap(ctx context.Context, server *urlsource.Source, span series.Span) (newest *overlap, _ error) {
 	up := labels.MustNewMatcher(labels.MatchEqual, model.MetricNameLabel, "up")
 	own, source := server.Only(im.withAddedLabels(up)), im.source.Only([]*labels.Matcher{up})
 
-	first, example := int64(math.MaxInt64), ""
-	for maxt := span.Maxt; maxt >= span.Mint; maxt = dayOf(maxt).Mint - 1 {
-		found, err := im.findOverlap(ctx, own, source, dayOf(maxt).Intersect(span))
-		if err != nil {
-			return err
-		}
-		if found.example != "" {
-			first, example = found.first, found.example
-		}
-
-		// The newest day may have begun too recently for a scrape.
-		if !found.hasOwnScrapes && maxt < span.Maxt {
+	for rest := span; rest.Mint <= rest.Maxt; rest.Maxt = dayOf(rest.Maxt).Mint - 1 {
+		if newest != nil && newest.Mint-rest.Maxt > maxPause {
 			break
 		}
-	}
-	if example == "" {
-		return nil
-	}
+		if some, err := own.HasSamples(ctx, rest); err == nil && !some {
+			break
+		}
+		found, err := im.findOverlaps(ctx, own, source, dayOf(rest.Maxt).Intersect(span))
+		if err != nil {
+			return nil, err
+		}
 
-	im.warn("since %s, both Barograph and the source have scraped targets such as %s. The import adds the source's samples between "+
-		"Barograph's, so that sum_over_time and count_over_time count that time twice. To avoid that, import with --end=%s",
-		date(first), example, flagTime(first-1))
-	if im.Pause > 0 {
-		fmt.Fprintf(im.Err, "The import begins in %s. Press Ctrl-C to stop it.\n", im.Pause)
-		backoff.Sleep(ctx, im.Pause)
+		slices.SortFunc(found, func(a, b overlap) int { return cmp.Compare(b.Maxt, a.Maxt) })
+		for _, one := range found {
+			if newest == nil {
+				newest = &one
+			} else if newest.Mint-one.Maxt <= maxPause {
+				newest.Mint = min(newest.Mint, one.Mint)
+			}
+		}
 	}
-	return nil
+	return newest, nil
 }
 
 // withAddedLabels returns a selector for the server's series that match m and have the labels that the import adds.
@@ -65,40 +84,27 @@ func (o *Options) withAddedLabels(m *labels.Matcher) []*labels.Matcher {
 	return matchers
 }
 
-// overlap is what the series up of one day show.
-type overlap struct {
-	// hasOwnScrapes is set if the server has any sample that the source lacks.
-	hasOwnScrapes bool
-	// first is the server's first scrape of a target that both have scraped, and example is that target, if there is one.
-	first   int64
-	example string
-}
-
-func (im *importer) findOverlap(ctx context.Context, own, source *urlsource.Source, day series.Span) (overlap, error) {
+func (im *importer) findOverlaps(ctx context.Context, own, source *urlsource.Source, day series.Span) (found []overlap, _ error) {
 	ours, err := readAll(ctx, own, day, func(ls labels.Labels) labels.Labels { return ls })
 	if err != nil || len(ours) == 0 {
-		return overlap{}, err
+		return nil, err
 	}
 	theirs, err := readAll(ctx, source, day, im.relabel)
 	if err != nil {
-		return overlap{}, err
+		return nil, err
 	}
 
-	found := overlap{first: math.MaxInt64}
 	for target, chunks := range ours {
 		ourTimes, err := timestampsOf(chunks)
 		if err != nil {
-			return overlap{}, err
+			return nil, err
 		}
 		theirTimes, err := timestampsOf(theirs[target])
 		if err != nil {
-			return overlap{}, err
+			return nil, err
 		}
-
-		scrapes := without(ourTimes, theirTimes)
-		found.hasOwnScrapes = found.hasOwnScrapes || len(scrapes) > 0
-		if interleaved(scrapes, without(theirTimes, ourTimes)) && scrapes[0] < found.first {
-			found.first, found.example = scrapes[0], target
+		for _, span := range interleaved(without(ourTimes, theirTimes), without(theirTimes, ourTimes)) {
+			found = append(found, overlap{span, target})
 		}
 	}
 	return found, nil
@@ -135,10 +141,18 @@ func without(times, others []int64) []int64 {
 	})
 }
 
-// interleaved reports whether one of the sorted times lies between two consecutive scrapes.
-func interleaved(scrapes, times []int64) bool {
-	return slices.ContainsFunc(times, func(t int64) bool {
+// interleaved returns the periods in which some of the sorted times lie between two consecutive scrapes.
+func interleaved(scrapes, times []int64) (periods []series.Span) {
+	for _, t := range times {
 		next, _ := slices.BinarySearch(scrapes, t)
-		return next > 0 && next < len(scrapes) && scrapes[next]-scrapes[next-1] <= maxScrapeInterval
-	})
+		if next == 0 || next == len(scrapes) || scrapes[next]-scrapes[next-1] > maxScrapeInterval {
+			continue
+		}
+		if last := len(periods) - 1; last >= 0 && scrapes[next-1]-periods[last].Maxt <= maxPause {
+			periods[last].Maxt = scrapes[next]
+		} else {
+			periods = append(periods, series.Span{Mint: scrapes[next-1], Maxt: scrapes[next]})
+		}
+	}
+	return periods
 }

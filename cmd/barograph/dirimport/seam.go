@@ -30,13 +30,15 @@ const (
 // counter would fall in its last digits there, which PromQL takes for a reset.
 //
 // For each time range, it reads the server's samples of the imported metrics in the order of the import, and joins the two.
-// Ranges come newest first, so an exact value is handed on from day to day for as long as the counter was idle.
+// Ranges come newest first, so an exact value is handed on to the earlier ones for as long as the counter was idle.
 type seam struct {
 	im     *importer
 	server *urlsource.Source
 	// restored counts the samples that have been changed.
 	restored int64
-	// readAhead is set if the time after the next range may have exact values. Otherwise it has only what this import has sent.
+	// handedOn has the exact value of each series whose oldest sample so far has been restored.
+	handedOn map[series.Fingerprint]float64
+	// readAhead is set if the time after the next range may have other samples than those that this import has sent.
 	readAhead bool
 	failed    bool
 
@@ -90,22 +92,35 @@ func (s *seam) selectors() (all [][]*labels.Matcher) {
 // restore returns the chunks to send for a series. Series must come in the order of chunk.CompareSeries.
 func (s *seam) restore(imported chunk.Series) (_ []chunk.Chunk, err error) {
 	own := s.find(imported)
-	if len(own) == 0 {
+	exact, handedOn := s.handedOn[imported.Fingerprint]
+	if len(own) == 0 && !handedOn {
 		return imported.Chunks, nil
 	}
 	if s.own, err = appendFloats(s.own[:0], own); err != nil {
 		return nil, err
 	}
+	if handedOn {
+		s.own = append(s.own, series.Sample{T: math.MaxInt64, V: exact})
+	}
 	if s.imported, err = appendFloats(s.imported[:0], imported.Chunks); err != nil {
 		return nil, err
 	}
 
+	oldest := slices.IndexFunc(s.imported, func(one series.Sample) bool { return !math.IsNaN(one.V) })
+	if oldest < 0 {
+		return imported.Chunks, nil
+	}
+	rounded := s.imported[oldest].V
 	changed := restoreDigits(s.imported, s.own)
+
+	delete(s.handedOn, imported.Fingerprint)
+	if s.imported[oldest].V != rounded {
+		s.handedOn[imported.Fingerprint] = s.imported[oldest].V
+	}
 	if changed == 0 {
 		return imported.Chunks, nil
 	}
 	s.restored += changed
-	s.readAhead = true
 	return chunk.FromSamples(s.imported)
 }
 

@@ -68,8 +68,10 @@ func TestCountDips(t *testing.T) {
 
 func TestInterleaved(t *testing.T) {
 	const interval = 15_000
-	scrapes := []int64{interval, 2 * interval, 2*interval + 2*maxScrapeInterval}
-	require.True(t, interleaved(scrapes, []int64{0, interval + 1}))
-	require.False(t, interleaved(scrapes, []int64{0, interval - 1}), "the source's samples end before the first scrape")
-	require.False(t, interleaved(scrapes, []int64{2*interval + maxScrapeInterval}), "they fill an outage")
+	const later = 2 * maxPause
+	scrapes := []int64{interval, 2 * interval, 3 * interval, later, later + interval}
+	require.Equal(t, []series.Span{{Mint: interval, Maxt: 3 * interval}, {Mint: later, Maxt: later + interval}},
+		interleaved(scrapes, []int64{0, interval + 1, 2*interval + 1, later + 1}))
+	require.Empty(t, interleaved(scrapes, []int64{0, interval - 1}), "the source's samples end before the first scrape")
+	require.Empty(t, interleaved(scrapes, []int64{maxPause}), "they fill an outage")
 }

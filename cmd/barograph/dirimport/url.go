@@ -12,6 +12,7 @@ import (
 
 	"github.com/barograph-db/barograph/cmd/barograph/spool"
 	"github.com/barograph-db/barograph/cmd/barograph/urlsource"
+	"github.com/barograph-db/barograph/storage/backoff"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -48,22 +49,38 @@ func (im *importer) openSource(ctx context.Context) ([]extent, error) {
 	if im.source.IsVictoriaMetrics() {
 		im.dips = &dips{byMetric: map[string]int64{}}
 	}
-	if err := im.readOwnSamples(ctx, span); err != nil {
-		im.warn("cannot check whether the imported samples overlap with those in Barograph: %v", err)
-	}
+	im.readOwnSamples(ctx, span)
 	return []extent{{Span: span}}, nil
 }
 
-// readOwnSamples prepares for the place where the imported samples meet those that the server already has.
-func (im *importer) readOwnSamples(ctx context.Context, span series.Span) error {
+// readOwnSamples prepares for the place where the imported samples meet those that the server already has. The import goes on
+// if they cannot be read, since its user needs only the right to write.
+func (im *importer) readOwnSamples(ctx context.Context, span series.Span) {
+	const unchecked = "cannot check whether both servers have scraped the same time"
 	server, err := urlsource.Open(ctx, urlsource.Options{URL: im.Server.URL, Client: im.Server.Client, RetryTimeout: ownSamplesTimeout})
-	if err != nil {
-		return err
+	switch {
+	case err != nil && im.source.IsVictoriaMetrics():
+		im.warn("%s, nor undo VictoriaMetrics' rounding, which can leave counter resets that a second import does not remove. "+
+			"Both need the role read in Barograph: %v", unchecked, errors.Unwrap(err))
+		im.pause(ctx)
+		return
+	case err != nil:
+		im.warn("%s, which needs the role read in Barograph: %v", unchecked, errors.Unwrap(err))
+		return
+	case im.source.IsVictoriaMetrics():
+		im.seam = &seam{im: im, server: server, handedOn: map[series.Fingerprint]float64{}, readAhead: true}
 	}
-	if im.source.IsVictoriaMetrics() {
-		im.seam = &seam{im: im, server: server, readAhead: true}
+	if err := im.warnOfOverlap(ctx, server, span); err != nil {
+		im.warn("%s: %v", unchecked, err)
 	}
-	return im.warnOfOverlap(ctx, server, span)
+}
+
+// pause gives the user the time to interrupt the import after a warning.
+func (im *importer) pause(ctx context.Context) {
+	if im.Pause > 0 {
+		fmt.Fprintf(im.Err, "The import begins in %s. Press Ctrl-C to stop it.\n", im.Pause)
+		backoff.Sleep(ctx, im.Pause)
+	}
 }
 
 // reportTooOld counts it as a loss if the source has samples from before the server's retention.

@@ -68,6 +68,7 @@ groups:
   rules:
   - {alert: Firing, expr: 'rate(errors_total[1m]) > 0.1'}
   - {alert: Quiet, expr: 'rate(errors_total[1m]) > 1000'}
+  - {alert: Nested, expr: 'count(rate(errors_total[1m]) > 2 * rate(errors_total[1h])) > 0'}
   - {alert: Slow, expr: 'histogram_quantile(0.9, sum by (vmrange) (rate(wait_seconds_bucket[5m]))) > 2'}
   - {alert: Crashes, expr: 'sum(increase(crashes_total[10m])) > 0'}
   - {alert: Sound, expr: 'rate(errors_total[10m]) > 0.1'}
@@ -96,10 +97,24 @@ groups:
 	require.ElementsMatch(t, []string{
 		"rate(errors_total[1m]) > 0.1", "rate(errors_total[1m]) > 1000", "sum(increase(crashes_total[10m])) > 0", "rare",
 		"histogram_quantile(0.9, sum by (vmrange) (rate(wait_seconds_bucket[5m]))) > 2",
+		"count(rate(errors_total[1m]) > 2 * rate(errors_total[1h])) > 0",
 	}, report.unexplained(), report.text)
 	for _, f := range report.Findings {
 		require.Equal(t, f.Status == compare.Unexplained, len(f.Advice) > 0, f.Query)
 	}
+}
+
+func TestCompareNotesTheBoundOfAQuietAlert(t *testing.T) {
+	eachSource(t, func(t *testing.T, program string) {
+		s := startCompared(t, program)
+		s.write(s.source, s.history("1")...)
+		s.write(s.node, s.history("1.0")...)
+		const rules = `groups: [{name: g, rules: [{alert: Quiet, expr: 'rate(latency_bucket{le="1"}[5m]) > 1000'}]}]`
+		require.NoError(t, os.WriteFile(s.file("rules.yml"), []byte(rules), 0o600))
+
+		report := s.run(0, s.between(s.start, s.end, "--rules="+s.file("rules.yml"), "--points=2")...)
+		require.True(t, slices.ContainsFunc(report.Findings, func(f compare.Finding) bool { return f.Query != "" && f.Detail != "" }), report.text)
+	})
 }
 
 func TestCompareAfterTheSourceHasExpiredSamples(t *testing.T) {
@@ -199,7 +214,11 @@ func TestImportInventsNoResets(t *testing.T) {
 	for i := range counters {
 		idle := s.series(func(int) float64 { return 1e4 * (2 + math.Sin(float64(i))) }, "wait_seconds_sum", "instance", fmt.Sprint(i))
 		quarter := len(idle.Samples) / 4
-		imported = append(imported, part(idle, 0, 3*quarter+quarter/2))
+		history := part(idle, 0, 3*quarter+quarter/2)
+		if i%2 == 0 { // The series has no samples for half an hour before midnight, and an hour after it.
+			history.Samples = slices.Delete(history.Samples, quarter+quarter/2, 3*quarter+1)
+		}
+		imported = append(imported, history)
 		stored = append(stored, part(idle, 3*quarter, len(idle.Samples)))
 	}
 	const dipInterval = 100 // samples
@@ -216,7 +235,7 @@ func TestImportInventsNoResets(t *testing.T) {
 		require.Equal(t, []model.SampleValue{0}, valuesAt(t, s.node, "sum(changes(wait_seconds_sum[1d]))", s.end))
 		require.Equal(t, []model.SampleValue{model.SampleValue(dips)}, valuesAt(t, s.node, "resets(requests_total[1d])", s.end))
 	}
-	s.run(0, s.between(s.start, s.end.Add(-time.Hour))...)
+	s.run(0, s.between(s.start, s.end.Add(-time.Hour-time.Second))...)
 }
 
 func TestImportWarnsOfOverlappingScrapes(t *testing.T) {

@@ -29,6 +29,8 @@ type selection struct {
 	matchers []*labels.Matcher
 	// external are the names of the labels that the source adds to all of these series.
 	external []string
+	// dividedBy is the label of its last division.
+	dividedBy string
 	// guessed are the boundaries at which the selection was divided without a list of its values.
 	guessed []string
 }
@@ -66,41 +68,70 @@ func (s *Source) halves(ctx context.Context, sel selection, span series.Span) ([
 	if len(s.selections) >= maxSelections {
 		return nil, fmt.Errorf("it has %d parts already", maxSelections)
 	}
-	names, _, err := s.list(ctx, "/api/v1/labels", sel, span)
+	names, err := s.list(ctx, "/api/v1/labels", &sel, span)
+	if err != nil && ctx.Err() == nil {
+		names, err = s.list(ctx, "/api/v1/labels", nil, span)
+	}
 	if err != nil {
 		return nil, err
 	}
+	names = sel.labelsToTry(names)
 
-	// The index of the source is most likely to have short lists for these.
-	preferred := []string{nameLabel, model.JobLabel, model.InstanceLabel}
-	names = slices.DeleteFunc(names, func(name string) bool {
-		return slices.Contains(preferred, name) || !model.LegacyValidation.IsValidLabelName(name)
-	})
-
-	// VictoriaMetrics cuts off a long list without saying so. That matters for a list of all series, whose values may then all
-	// lie outside the selection.
-	var longest struct {
-		name   string
-		values []string
-	}
-	for _, name := range slices.Concat(preferred, names) {
-		values, filtered, err := s.list(ctx, "/api/v1/label/"+name+"/values", sel, span)
-		if err != nil {
-			return nil, err
+	for _, name := range names {
+		values, err := s.list(ctx, valuesPath(name), &sel, span)
+		if err != nil { // The selection exceeds a limit there too.
+			continue
 		}
-		values = slices.DeleteFunc(values, func(value string) bool { return !canDivide(value) })
 		if halves := sel.divideAtMedian(name, values); halves != nil {
 			return halves, nil
 		}
-		if !filtered && len(values) > len(longest.values) {
-			longest.name, longest.values = name, values
+	}
+	return s.halvesByAllValues(ctx, sel, names, span)
+}
+
+// halvesByAllValues is for a selection whose own values the source does not list, or only in part. It uses those of all series.
+func (s *Source) halvesByAllValues(ctx context.Context, sel selection, names []string, span series.Span) ([]selection, error) {
+	var longestName string
+	var longest []string
+	for _, name := range names {
+		// A label that the selection lacks would divide nothing.
+		having := sel.with(labels.MustNewMatcher(labels.MatchNotEqual, name, ""))
+		if some, err := s.readsAny(ctx, having.matchers, span); err == nil && !some {
+			continue
+		}
+
+		values, err := s.list(ctx, valuesPath(name), nil, span)
+		if err != nil {
+			return nil, err
+		}
+		if halves := sel.divideAtMedian(name, values); halves != nil {
+			return halves, nil
+		}
+		if len(values) > len(longest) {
+			longestName, longest = name, values
 		}
 	}
-	if len(longest.values) < 2 || !s.IsVictoriaMetrics() {
+
+	// VictoriaMetrics cuts off a long list without saying so, and the listed values may then all lie outside the selection.
+	if len(longest) < 2 || !s.IsVictoriaMetrics() {
 		return nil, nil
 	}
-	return sel.divideByPrefix(longest.name, longest.values), nil
+	return sel.divideByPrefix(longestName, longest), nil
 }
+
+// labelsToTry returns the labels by which the selection may be divided, the most promising first. Those are the one that has
+// divided it last, and those for which the source is most likely to have short lists.
+func (s selection) labelsToTry(listed []string) []string {
+	var names []string
+	for _, name := range slices.Concat([]string{s.dividedBy, nameLabel, model.JobLabel, model.InstanceLabel}, listed) {
+		if model.LegacyValidation.IsValidLabelName(name) && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+func valuesPath(label string) string { return "/api/v1/label/" + label + "/values" }
 
 // divideAtMedian divides a selection at the median of those values of a label that it admits. It returns nil for fewer than two.
 func (s selection) divideAtMedian(name string, values []string) []selection {
@@ -116,6 +147,7 @@ func (s selection) divideAtMedian(name string, values []string) []selection {
 	if !ok {
 		return nil
 	}
+	s.dividedBy = name
 	return []selection{
 		s.with(labels.MustNewMatcher(labels.MatchRegexp, name, pattern)),
 		s.with(labels.MustNewMatcher(labels.MatchNotRegexp, name, pattern)),
@@ -123,28 +155,14 @@ func (s selection) divideAtMedian(name string, values []string) []selection {
 }
 
 // divideByPrefix divides a selection by a label whose list of values is cut off. In place of the missing values it takes the
-// prefixes of the last listed one, and of earlier guesses, followed by any letter or digit. Guesses are no longer than that value.
+// shortest guesses that divide it. They are no longer than the last listed value.
 func (s selection) divideByPrefix(name string, listed []string) []selection {
-	const characters = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
 	last := slices.Max(listed)
-
 	var guesses []string
-	for _, known := range append([]string{last}, s.guessed...) {
-		for end := range known + "." { // The added character makes the whole string a prefix too.
-			if end >= len(last) {
-				break
-			}
-			for _, c := range characters {
-				if guess := known[:end] + string(c); s.admits(name, guess) {
-					guesses = append(guesses, guess)
-				}
-			}
-		}
-	}
-
-	halves := s.divideAtMedian(name, guesses)
-	if halves == nil {
-		return nil
+	var halves []selection
+	for length := 0; halves == nil && length < len(last); length++ {
+		guesses = s.guess(name, append([]string{last}, s.guessed...), length)
+		halves = s.divideAtMedian(name, guesses)
 	}
 
 	// Each half keeps its first guess, to whose prefix later divisions add characters.
@@ -156,24 +174,40 @@ func (s selection) divideByPrefix(name string, listed []string) []selection {
 	return halves
 }
 
-// list returns label names or values. If the selection exceeds a limit there too, it returns those of all series, and filtered
-// is false.
-func (s *Source) list(ctx context.Context, path string, sel selection, span series.Span) (all []string, filtered bool, err error) {
+// guess returns values that the selection admits: a prefix of a known one, followed by any printable ASCII character.
+func (s selection) guess(name string, known []string, prefixLength int) (guesses []string) {
+	prefixes := map[string]bool{}
+	for _, value := range known {
+		if len(value) >= prefixLength && utf8.ValidString(value[:prefixLength]) {
+			prefixes[value[:prefixLength]] = true
+		}
+	}
+	for prefix := range prefixes {
+		for c := '!'; c <= '~'; c++ {
+			if guess := prefix + string(c); s.admits(name, guess) {
+				guesses = append(guesses, guess)
+			}
+		}
+	}
+	return guesses
+}
+
+// list returns those label names or values that can be boundaries: of a selection, or of all series if it is nil.
+func (s *Source) list(ctx context.Context, path string, sel *selection, span series.Span) ([]string, error) {
 	params := url.Values{"start": {seconds(span.Mint)}, "end": {seconds(span.Maxt)}}
 	if s.IsVictoriaMetrics() {
 		params = s.victoriaRange(span)
 	}
 	if params == nil {
-		return nil, true, nil
+		return nil, nil
+	}
+	if sel != nil {
+		params.Set("match[]", sel.String())
 	}
 
-	params.Set("match[]", sel.String())
-	if err = s.getData(ctx, path, params, &all); err == nil || ctx.Err() != nil {
-		return all, true, err
-	}
-	params.Del("match[]")
-	err = s.getData(ctx, path, params, &all)
-	return all, false, err
+	var all []string
+	err := s.getData(ctx, path, params, &all)
+	return slices.DeleteFunc(all, func(value string) bool { return !canDivide(value) }), err
 }
 
 // canDivide reports whether a value can be the source of a boundary.
