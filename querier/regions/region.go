@@ -82,22 +82,24 @@ func (g *region) lose(why error) {
 		return
 	}
 	g.metrics.up.WithLabelValues(g.title).Set(0)
-	g.opts.Logger.Warn(g.lossMessage(), "region", g.title, "err", why)
+	g.logLoss(why)
 	select {
 	case g.news <- struct{}{}:
 	default:
 	}
 }
 
-// lossMessage says what happens to queries now that this cluster does not respond.
-func (g *region) lossMessage() string {
+// logLoss says what happens to queries now that this cluster does not respond.
+func (g *region) logLoss(why error) {
+	logger := g.opts.Logger.With("region", g.title, "err", why)
 	switch {
 	case g.sibling == nil || g.sibling.outage.Load() != nil:
-		return "Another region does not respond; queries leave it out"
+		logger.Warn("Another region does not respond; queries leave it out")
 	case g.sibling.isActive():
-		return "A site of another region does not respond; queries read the other active site"
+		logger.Warn("A site of another region does not respond; queries read the other active site")
+	default:
+		logger.Warn("A site of another region does not respond; queries read the other site if they can")
 	}
-	return "A site of another region does not respond; queries read the other site if they can"
 }
 
 // find notes that the region can be asked.
