@@ -92,7 +92,9 @@ function Lists({ firing, receiver }: { firing: ReturnType<typeof useFiring>; rec
         }
       </Loaded>
       <Card title="Recent notifications">
-        {user.site?.secondary && <p class="dim">These are the notifications of this site. The primary sends most, and lists them itself.</p>}
+        {user.site?.secondary && (
+          <p class="dim">These are the notifications of this site. The primary sends most, and lists them itself.</p>
+        )}
         <Loaded asked={history}>
           {() => (sent.length ? <History label="Recent notifications" sent={sent} /> : <p class="dim">None has been sent yet.</p>)}
         </Loaded>
