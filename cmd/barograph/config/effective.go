@@ -16,7 +16,8 @@ func (c *Flags) Effective(b Barograph, m Memory, externalURL string) map[string]
 	queries := b.Query.Options()
 	m.LimitQueries(&queries)
 	queries.EnsureDefaults()
-	flags := maps.Clone(c.Values)
+	flags := map[string]string{}
+	maps.Copy(flags, c.Values)
 	for name, value := range map[string]string{
 		"node.name":              c.Name,
 		"storage.retention":      b.Retention.Times().String(),
