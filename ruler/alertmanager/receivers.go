@@ -145,7 +145,7 @@ type message struct {
 	timeout time.Duration
 	// impatient is set if the attempt is abandoned after firstTimeout, even if it can't be interrupted.
 	impatient bool
-	// perishable is set if it is abandoned when its connection is slow.
+	// perishable is set if it is abandoned when it gets a new connection.
 	perishable bool
 }
 

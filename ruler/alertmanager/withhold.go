@@ -126,25 +126,20 @@ func (l *siteLog) firingThere(now time.Time) state.Set {
 	return l.firing
 }
 
-// slowConnection is the time after which a connection is taken for the first one through a network that has just returned. A lost
-// SYN is repeated after a second.
-const slowConnection = 900 * time.Millisecond
+const outdatedText = "the receiver can be reached again, but the notification may be out of date"
 
-const outdatedText = "the connection took so long that the notification may be out of date"
-
-// mayBeOutdated reports whether the next attempt of a lane is given up if its connection is slow. That happens only while the
-// other site is unreachable, and never twice in a row, since connections may always be slow.
+// mayBeOutdated reports whether the next attempt of a failing lane is given up if it gets a new connection, which may be the first
+// one through a network that has just returned. That happens only while the other site is unreachable, and never twice in a row.
 func (o *otherSite) mayBeOutdated(l *lane) bool {
 	return o != nil && o.log.failed && l.failures > 0 && !strings.Contains(l.lastErr, outdatedText)
 }
 
-// dialUnlessOutdated returns a dial function that does that. Otherwise an attempt that hangs when the uplink returns would deliver what
-// this site has concluded while it was cut off.
+// dialUnlessOutdated returns a dial function that does that. Otherwise an attempt at the moment when the uplink returns would deliver
+// what this site has concluded while it was cut off. The retry reads the other site's log first.
 func dialUnlessOutdated(dial func(context.Context, string, string) (net.Conn, error)) func(context.Context, string, string) (net.Conn, error) {
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
-		began := time.Now()
 		conn, err := dial(ctx, network, addr)
-		if m, ok := ctx.Value(messageKey{}).(*message); ok && m.perishable && err == nil && time.Since(began) > slowConnection {
+		if m, ok := ctx.Value(messageKey{}).(*message); ok && m.perishable && err == nil {
 			_ = conn.Close() // Nothing has been sent.
 			return nil, errors.New(outdatedText)
 		}
