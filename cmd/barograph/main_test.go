@@ -83,7 +83,7 @@ func TestCommandLine(t *testing.T) {
 		{[]string{"--help"}, 0, "A Prometheus-compatible time-series database.", ""},
 		{[]string{"serve", "--help"}, 0, "--storage.path", ""},
 		{[]string{"check", "config", "--help"}, 0, "Configuration files to check. Use - for standard input.", ""},
-		{nil, 0, "serve [<flags>]", ""},
+		{nil, 0, "Running a node:\n  serve ", ""},
 		{[]string{"query"}, 2, "", "barograph: must select a subcommand of 'query'"},
 		{[]string{"fly"}, 2, "", `barograph: expected command but got "fly"`},
 		{[]string{"serve", "--wings"}, 2, "", "barograph: unknown long flag '--wings'"},

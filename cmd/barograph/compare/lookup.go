@@ -97,8 +97,12 @@ func (s *server) lookUpParts(ctx context.Context, in selection, known *nameList,
 			if more, err = known.within(part); err == nil && len(more.names) == 0 {
 				return errListCutOff // Those series belong to metrics that no list has had.
 			}
-		case err == nil && len(more.names) < limit:
+		case err != nil:
+			return err
+		case len(more.names) < limit:
 			continue
+		default: // A proxy may ignore the selector, and return the same list again.
+			more, err = more.within(part)
 		}
 		if err == nil {
 			err = s.lookUpParts(ctx, part, more, limit)
