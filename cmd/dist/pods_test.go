@@ -18,7 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-var runPods = flag.Bool("pods.run", false, "run TestPods, which takes about half an hour")
+var runPods = flag.Bool("pods.run", false, "run TestPods, which takes up to an hour")
 
 // The release whose chart and image TestPods upgrades.
 const (
