@@ -1,4 +1,4 @@
-import type { Field, Writing } from './editor'
+import type { Field, Writing } from './field'
 
 /** hint stands in an empty field. */
 export const hint = 'PromQL, such as rate(http_requests_total[5m])'
