@@ -81,19 +81,20 @@ func (s *survey) next(r record) record {
 		r.Before = max(r.Before, skipped)
 	}
 
-	if s.settling {
+	// A node that is absent, or has only just returned, may have older samples than it has announced.
+	if !exact || s.settling {
 		return r
 	}
 
 	// A node that is still copying may be about to drop samples too.
 	oldest = min(oldest, s.announced[s.self].Oldest)
-	if exact && r.Before <= oldest {
+	if r.Before <= oldest {
 		r.Before = none
 	}
-	if exact && r.Unrecorded <= oldest {
+	if r.Unrecorded <= oldest {
 		r.Unrecorded = 0
 	}
-	if exact && r.Copied.Before <= oldest {
+	if r.Copied.Before <= oldest {
 		r.Copied = cut{}
 	}
 	return r

@@ -17,7 +17,7 @@ const maxAnnouncers = 3
 // Alarms returns the problems that this node must send directly: its own, and those of the cluster if it is among the announcers.
 func (m *Monitor) Alarms() (alarms []alertmanager.Alarm) {
 	alarms = m.siteAlarms()
-	if s := m.opts.Standby(); s != nil && s.Promoted.IsZero() && s.Active == nil { // It has no rules of its own.
+	if isStandby(m.opts.Standby()) { // It has no rules of its own.
 		return alarms
 	}
 

@@ -27,9 +27,7 @@ func (c *checker) storageLoss() StorageLoss {
 
 // lossRemedy returns how to get lost samples back. A standby accepts no restore or import.
 func (l *list) lossRemedy(onPrimary string) string {
-	s := l.Status.Standby
-	isStandby := s != nil && s.Promoted.IsZero() && s.Active == nil
-	if isStandby {
+	if isStandby(l.Status.Standby) {
 		return "This standby copies the samples from its primary again. Wait until barograph cluster promote --check shows that it has caught up, with no backlog."
 	}
 	return onPrimary

@@ -134,8 +134,7 @@ func (l *list) primaryLosses(s *cluster.StandbyStatus) {
 	}
 
 	// A standby follows the acknowledgement of its primary, which reports the loss itself.
-	isStandby := s.Promoted.IsZero() && s.Active == nil
-	if !s.LostUntil.IsZero() && !isStandby {
+	if !s.LostUntil.IsZero() && !isStandby(s) {
 		cause, cure := "The other site may have lost samples", "Restore a backup, or accept the loss."
 		if s.Active == nil {
 			cause = "Samples of the former primary may have been lost or become unavailable"
@@ -147,4 +146,9 @@ func (l *list) primaryLosses(s *cluster.StandbyStatus) {
 			Mend: l.throughAdmin(cure + " Then end the warnings"), Command: l.clusterCommand("acknowledge-loss"),
 		})
 	}
+}
+
+// isStandby reports whether a site follows another, and is neither promoted nor active. s may be nil.
+func isStandby(s *cluster.StandbyStatus) bool {
+	return s != nil && s.Promoted.IsZero() && s.Active == nil
 }
