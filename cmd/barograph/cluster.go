@@ -81,9 +81,7 @@ func clusterCommands(app *kingpin.Application) []command {
 		{clause: acknowledge, run: func(s streams) error {
 			return c.act(s, "acknowledge-loss", "The losses so far are acknowledged, and queries no longer warn of them. A standby still reports those that its primary does.")
 		}},
-		{clause: finalize, run: func(s streams) error {
-			return c.act(s, "finalize", "The upgrade is finalized. Earlier releases cannot run on this data any more.")
-		}},
+		{clause: finalize, run: c.finalize},
 		newPromoteCommand(group, c),
 		newDemoteCommand(group, c),
 		{clause: drain, run: c.drain},
@@ -164,6 +162,31 @@ func (c *clusterClient) act(s streams, action, done string) error {
 	return err
 }
 
+func (c *clusterClient) finalize(s streams) error {
+	// A node that has yet to be upgraded reports success, because the upgrade to its own release was finalized long ago.
+	// If there is no status, the action itself says what is wrong.
+	var status cluster.Status
+	if err := c.do(context.Background(), http.MethodGet, "cluster/status", nil, &status); err == nil {
+		self := respondingNode(&status)
+		for _, n := range status.Nodes {
+			if n.State != "outside" && n.Protocol > self.Protocol {
+				return fmt.Errorf("%s runs an earlier release than %s; upgrade all nodes before you finalize", self.Name, n.Name)
+			}
+		}
+	}
+	return c.act(s, "finalize", "The upgrade is finalized. Earlier releases cannot run on this data any more.")
+}
+
+// respondingNode returns the node that has created a status.
+func respondingNode(status *cluster.Status) cluster.NodeStatus {
+	for _, n := range status.Nodes {
+		if n.ID == status.Self {
+			return n
+		}
+	}
+	return cluster.NodeStatus{}
+}
+
 func (c *clusterClient) recover(s streams) error {
 	form := url.Values{"confirm": {fmt.Sprint(c.gone)}}
 	if c.reset != "" {
@@ -187,9 +210,13 @@ func (c *clusterClient) drain(s streams) error {
 	defer stop()
 	p := &progress{start: time.Now(), text: func(n int64) string { return fmt.Sprint(n, " shards") }}
 	endBar := func() {}
+	removeAt := c.address()
 	err := c.follow(ctx, func(st *cluster.Status, err error) (bool, error) {
 		if err != nil || st.ClusterID == "" { // the node is starting
 			return false, nil
+		}
+		if self := respondingNode(st); c.node == self.Name || c.node == self.ID {
+			removeAt = "URL_OF_ANOTHER_NODE" // This one will have stopped.
 		}
 		left, err := c.left(st)
 		if err == nil && p.total == 0 && left > 0 {
@@ -207,13 +234,16 @@ func (c *clusterClient) drain(s streams) error {
 		return fmt.Errorf("%w; %s keeps moving its shards: see barograph cluster status", err, c.node)
 	}
 	_, err = fmt.Fprintf(s.out, "%s has no shards any more. Stop it when its metric barograph_outbox_peers is 0, and then remove it: "+
-		"barograph cluster remove %s%s\n", c.node, problems.Quote(c.node), c.flags())
+		"barograph cluster remove %s%s\n", c.node, problems.Quote(c.node), c.flagsAt(removeAt))
 	return err
 }
 
 // flags returns the flags with which another command connects to the same node.
-func (t *target) flags() string {
-	flags := " --url=" + problems.Quote(t.address())
+func (t *target) flags() string { return t.flagsAt(t.address()) }
+
+// flagsAt is like flags, for the node at another URL.
+func (t *target) flagsAt(address string) string {
+	flags := " --url=" + problems.Quote(address)
 	if t.tokenFile != "" {
 		flags += " --token-file=" + problems.Quote(t.tokenFile)
 	}

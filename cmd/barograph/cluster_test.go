@@ -264,3 +264,29 @@ func TestRemovePrintsWarnings(t *testing.T) {
 	require.Equal(t, "n3 is removed\n", out)
 	require.Equal(t, "warning: n3 may have had the last copy\n", errOut)
 }
+
+func TestFinalizeThroughAnEarlierRelease(t *testing.T) {
+	status := cluster.Status{Cluster: "prod", Self: "id-a", Nodes: []cluster.NodeStatus{
+		{ID: "id-a", Name: "a", State: "active", Protocol: 1},
+		{ID: "id-b", Name: "b", State: "active", Protocol: 2},
+	}}
+	var out bytes.Buffer
+	require.ErrorContains(t, statuses(t, status).finalize(streams{out: &out}), "a runs an earlier release than b")
+	require.Empty(t, out.String())
+
+	status.Nodes[0].Protocol = 2
+	require.NoError(t, statuses(t, status).finalize(streams{out: &out}))
+	require.Contains(t, out.String(), "The upgrade is finalized.")
+}
+
+func TestDrainOfTheRespondingNode(t *testing.T) {
+	c := statuses(t, cluster.Status{Cluster: "prod", ClusterID: "id", Self: "id-a", Nodes: []cluster.NodeStatus{
+		{ID: "id-a", Name: "a", State: "draining"},
+		{ID: "id-b", Name: "b", State: "active", Weight: 1},
+	}})
+	c.node, c.wait = "a", true
+
+	var out bytes.Buffer
+	require.NoError(t, c.drain(streams{out: &out, err: io.Discard}))
+	require.Contains(t, out.String(), "barograph cluster remove a --url=URL_OF_ANOTHER_NODE")
+}
