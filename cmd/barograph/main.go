@@ -90,8 +90,10 @@ func run(args []string, s streams) int {
 		app.UsageWriter(io.Discard) // Parse continues, and would print the help again because there is no command.
 	})
 	selected, err := app.Parse(args)
+	// Beside --help, other commands lack their arguments. serve has none, so the Helm chart can check its flags that way.
+	badServeFlag := err != nil && len(args) > 0 && args[0] == "serve"
 	switch {
-	case code >= 0:
+	case code >= 0 && !badServeFlag:
 		return code
 	case err != nil:
 		fmt.Fprintf(s.err, "barograph: %s\n", complaint(args, err))

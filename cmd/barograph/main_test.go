@@ -82,6 +82,8 @@ func TestCommandLine(t *testing.T) {
 		{[]string{"--version"}, 0, "barograph, version", ""},
 		{[]string{"--help"}, 0, "A Prometheus-compatible time-series database.", ""},
 		{[]string{"serve", "--help"}, 0, "--storage.path", ""},
+		{[]string{"serve", "--query.timeout=2min", "--help"}, 2, "--storage.path", "2min"},
+		{[]string{"serve", "--config.auto-reload", "--config.auto-reload", "--help"}, 2, "--storage.path", "cannot be repeated"},
 		{[]string{"check", "config", "--help"}, 0, "Configuration files to check. Use - for standard input.", ""},
 		{nil, 0, "Running a node:\n  serve ", ""},
 		{[]string{"query"}, 2, "", "barograph: must select a subcommand of 'query'"},

@@ -160,7 +160,7 @@ func TestChartJobs(t *testing.T) {
 
 func TestChartChecksItsOwnCopies(t *testing.T) {
 	all := render(t, "chart", "--values=testdata/full-values.yaml",
-		"--set-json="+`extraArgs=["--log.format=json", "--enable-feature", "a", "--enable-feature=b"]`,
+		"--set-json="+`extraArgs=["--log.format=json", "--enable-feature", "a", "--enable-feature=b", "--query.timeout", "$(A)", "--enable-feature=$(B)"]`,
 		"--set-json="+`extraVolumes=[{"name": "scratch", "persistentVolumeClaim": {"claimName": "c"}}, {"name": "ca", "configMap": {"name": "ca"}}]`)
 	require.Equal(t, all["ConfigMap/barograph"]["data"], all["ConfigMap/barograph-check"]["data"])
 	require.Equal(t, all["Secret/barograph-alertmanager-files"]["data"], all["Secret/barograph-check"]["data"])
@@ -173,7 +173,8 @@ func TestChartChecksItsOwnCopies(t *testing.T) {
 	require.Equal(t, []string{"check", "config", "--storage.retention=30d,5m:1y", "--enable-feature=a", "--enable-feature=b", "/etc/barograph/barograph.yml"},
 		convert[[]string](t, field(check, "spec.containers.config.args")))
 	require.NotNil(t, field(check, "spec.containers.alertmanager"))
-	require.Subset(t, field(check, "spec.containers.flags.args"), []string{"serve", "--log.format=json", "--help"})
+	require.Subset(t, field(check, "spec.containers.flags.args"), []string{"serve", "--config.auto-reload", "--log.format=json", "--help"})
+	require.NotContains(t, field(check, "spec.containers.flags.args"), "--query.timeout", "its value is a variable")
 	require.Equal(t, "barograph-check", field(check, "spec.volumes.config.configMap.name"))
 	require.Equal(t, true, field(check, "spec.volumes.ca.configMap.optional"))
 	require.Nil(t, field(check, "spec.volumes.scratch"), "a node may hold the claim")

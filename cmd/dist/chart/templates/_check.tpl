@@ -15,7 +15,7 @@ annotations:
 {{- $flags := list }}
 {{- with .Values.retention }}{{ $flags = append $flags (printf "--storage.retention=%s" .) }}{{ end }}
 {{- $previous := "" }}
-{{- range $arg := .Values.extraArgs }}
+{{- range $arg := include "barograph.literalExtraArgs" . | fromYamlArray }}
 {{- if has $previous $names }}{{ $flags = append $flags (printf "%s=%s" $previous $arg) }}
 {{- else if and (contains "=" $arg) (has (splitList "=" $arg | first) $names) }}{{ $flags = append $flags $arg }}
 {{- end }}

@@ -7,8 +7,10 @@ Helm changes anything. It does not run on a rollback, which must work whatever e
 {{- $files := include "barograph.checkVolumes" . | fromYaml }}
 {{- $flags := include "barograph.checkFlags" . | fromYamlArray }}
 {{- $commands := dict "config" (concat (list "check" "config") $flags (list "/etc/barograph/barograph.yml")) }}
-{{- /* With --help, serve only checks the names of its flags. */}}
-{{- with .Values.extraArgs }}{{ $_ := set $commands "flags" (concat (list "serve") . (list "--help")) }}{{ end }}
+{{- /* With --help, serve only parses its flags. */}}
+{{- with include "barograph.literalExtraArgs" . | fromYamlArray }}
+{{- $_ := set $commands "flags" (concat (include "barograph.args" $ | fromYamlArray) . (list "--help")) }}
+{{- end }}
 # It has no permissions. The configuration may name its token, which must exist.
 apiVersion: v1
 kind: ServiceAccount

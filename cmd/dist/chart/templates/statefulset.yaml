@@ -69,41 +69,7 @@ spec:
         - name: barograph
           {{- include "barograph.containerSettings" . | nindent 10 }}
           args:
-            - serve
-            - --config.file=/etc/barograph/barograph.yml
-            - --config.auto-reload
-            {{- with .Values.retention }}
-            - {{ printf "--storage.retention=%s" . | quote }}
-            {{- end }}
-            - --cluster.name={{ include "barograph.clusterName" . }}
-            - --cluster.join=dns+{{ include "barograph.name" . }}-nodes
-            - --cluster.bootstrap-expect=3
-            {{- if .Values.zones.enabled }}
-            - --cluster.zone=$(ZONE)
-            {{- end }}
-            {{- if .Values.clusterTLS.secretName }}
-            - --cluster.tls-cert-file=/etc/barograph-tls/tls.crt
-            - --cluster.tls-key-file=/etc/barograph-tls/tls.key
-            - --cluster.tls-ca-file=/etc/barograph-tls/ca.crt
-            - --cluster.gossip-key-file=/etc/barograph-tls/keys
-            {{- end }}
-            {{- if $alertmanager }}
-            - --alertmanager.config.file=/etc/barograph-alertmanager/alertmanager.yml
-            {{- end }}
-            {{- if (.Values.otlpGRPC).enabled }}
-            - --otlp.grpc.listen-address=:4317
-            {{- end }}
-            {{- if (.Values.push).enabled }}
-            - --push.listen-address=:9091
-            {{- end }}
-            {{- if .Values.adminAPI }}
-            - --web.enable-admin-api
-            {{- end }}
-            {{- with .Values.ingress }}
-            {{- if .host }}
-            - {{ printf "--web.external-url=%s://%s" (ternary "http" "https" (empty .tlsSecretName)) .host | quote }}
-            {{- end }}
-            {{- end }}
+            {{- include "barograph.args" . | nindent 12 }}
             {{- range .Values.extraArgs }}
             - {{ quote . }}
             {{- end }}
