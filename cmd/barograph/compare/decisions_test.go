@@ -152,5 +152,6 @@ func TestDeviation(t *testing.T) {
 	d.count([]float64{math.Inf(1)}, []float64{1})
 	d.count([]float64{1}, nil)
 	d.count(nil, []float64{1})
-	require.Equal(t, deviation{points: 6, missing: 1, extra: 1, apart: 2}, d)
+	d.count([]float64{1}, []float64{0})
+	require.Equal(t, deviation{points: 7, missing: 1, extra: 1, apart: 3, zero: 1}, d)
 }

@@ -33,6 +33,8 @@ type deviation struct {
 	missing, extra int64
 	// apart are those whose values differ by more than maxDeviation.
 	apart int64
+	// zero are those among apart that are 0 in Barograph, as changes() is in a range with one sample.
+	zero int64
 }
 
 // count adds the sorted values that each server returns for the same points.
@@ -41,8 +43,12 @@ func (d *deviation) count(source, barograph []float64) {
 	d.missing += int64(max(0, len(source)-len(barograph)))
 	d.extra += int64(max(0, len(barograph)-len(source)))
 	for i := range min(len(source), len(barograph)) {
-		if !isClose(source[i], barograph[i]) {
-			d.apart++
+		if isClose(source[i], barograph[i]) {
+			continue
+		}
+		d.apart++
+		if barograph[i] == 0 {
+			d.zero++
 		}
 	}
 }
@@ -65,7 +71,7 @@ type divergence struct {
 // add adds an instant. Instants come newest first.
 func (d *divergence) add(t int64, m *mismatch) {
 	more := m.deviation
-	d.deviation = deviation{d.points + more.points, d.missing + more.missing, d.extra + more.extra, d.apart + more.apart}
+	d.deviation = deviation{d.points + more.points, d.missing + more.missing, d.extra + more.extra, d.apart + more.apart, d.zero + more.zero}
 	if d.newest == nil && more.far() > 0 {
 		d.newest, d.time = m, t
 	}
@@ -96,7 +102,7 @@ func (d deviation) advice(expr parser.Expr) (all []string) {
 		return []string{adviceOnVMRange}
 	}
 	if calls("rate", "irate", "increase", "delta", "idelta", "deriv", "changes", "predict_linear") {
-		if d.missing > d.apart {
+		if d.missing+d.zero > d.apart-d.zero {
 			all = append(all, adviceOnRanges)
 		} else {
 			all = append(all, adviceOnExtrapolation)
@@ -145,7 +151,8 @@ func (c *comparison) compareOperands(ctx context.Context, query Query, expr pars
 	return nil, nil
 }
 
-// findMissing asks a question at all instants. It returns a finding if Barograph lacks most points, or if a request fails.
+// findMissing asks a question at all instants. It returns a finding if Barograph lacks most points or has 0 instead, or if
+// a request fails.
 func (c *comparison) findMissing(ctx context.Context, query Query, q question) ([]Finding, error) {
 	var engines divergence
 	for _, q.t = range instants(c.span, c.opts.Points) {
@@ -161,12 +168,15 @@ func (c *comparison) findMissing(ctx context.Context, query Query, q question) (
 			engines.add(q.t, &m)
 		}
 	}
-	if 2*engines.missing <= engines.points {
+	if 2*(engines.missing+engines.zero) <= engines.points {
 		return nil, nil
 	}
 
 	f := engines.finding(query, q.expr)
 	f.Detail = fmt.Sprintf("the alert may never fire: Barograph lacks %d of the %d points of %s", engines.missing, engines.points, q.text)
+	if engines.zero > 0 {
+		f.Detail += fmt.Sprintf(", and has 0 instead of %d others", engines.zero)
+	}
 	return []Finding{f}, nil
 }
 

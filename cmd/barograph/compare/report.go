@@ -15,7 +15,7 @@ const (
 // Reason is the cause of an expected difference.
 type Reason string
 
-// The reasons are described in explanations, and their evidence in docs/guides/comparing.md.
+// The reasons are described in explanations, and their evidence in docs/reference/migration.md.
 const (
 	BoundSpelling       Reason = "bound-spelling"
 	Downsampled         Reason = "downsampled"

@@ -202,13 +202,17 @@ func restoreRun(samples []series.Sample, order iter.Seq2[int, series.Sample], ex
 	return length, changed
 }
 
-// isRounded reports whether VictoriaMetrics may return v for a sample with the exact value. It keeps integers as they are, and
-// otherwise at least 12 decimal digits, or 15 of a value above a million.
+// isRounded reports whether VictoriaMetrics may return v for a sample with the exact value. Of a value that is not an integer,
+// it keeps at least 12 decimal digits, or 15 of a value above a million.
 func isRounded(v, exact float64) bool {
 	const maxExactInteger = 1 << 53
 	magnitude := math.Abs(exact)
-	if v == exact || math.IsInf(exact, 0) || exact == math.Trunc(exact) && magnitude <= maxExactInteger {
+	if v == exact || math.IsInf(exact, 0) {
 		return v == exact
+	}
+	if exact == math.Trunc(exact) && magnitude <= maxExactInteger {
+		// An integer that is stored beside fractions is scaled by a power of ten, which can change its last bit.
+		return v == math.Nextafter(exact, v)
 	}
 
 	tolerance := 2e-12

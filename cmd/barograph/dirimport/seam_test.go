@@ -36,6 +36,7 @@ func TestRestoreDigits(t *testing.T) {
 		"across a stale marker":  {samplesFrom(20, stale, exact), []float64{rounded, stale, rounded}, []float64{exact, stale, exact}, 2},
 		"only the adjacent run":  {samplesFrom(20, exact), []float64{rounded, lower, rounded}, []float64{rounded, lower, exact}, 1},
 		"a second import":        {samplesFrom(10, exact, exact), []float64{rounded, rounded}, []float64{exact, exact}, 2},
+		"an integer's last bit":  {samplesFrom(20, 7e15+3), []float64{7e15 + 4}, []float64{7e15 + 3}, 1},
 
 		"equal values":         {samplesFrom(20, exact), []float64{exact}, []float64{exact}, 0},
 		"a real change":        {samplesFrom(20, exact), []float64{exact - 1e-6}, []float64{exact - 1e-6}, 0},

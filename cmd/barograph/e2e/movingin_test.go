@@ -68,6 +68,7 @@ groups:
   rules:
   - {alert: Firing, expr: 'rate(errors_total[1m]) > 0.1'}
   - {alert: Quiet, expr: 'rate(errors_total[1m]) > 1000'}
+  - {alert: Flaps, expr: 'changes(errors_total[1m]) > 5'}
   - {alert: Nested, expr: 'count(rate(errors_total[1m]) > 2 * rate(errors_total[1h])) > 0'}
   - {alert: Slow, expr: 'histogram_quantile(0.9, sum by (vmrange) (rate(wait_seconds_bucket[5m]))) > 2'}
   - {alert: Crashes, expr: 'sum(increase(crashes_total[10m])) > 0'}
@@ -97,7 +98,7 @@ groups:
 	require.ElementsMatch(t, []string{
 		"rate(errors_total[1m]) > 0.1", "rate(errors_total[1m]) > 1000", "sum(increase(crashes_total[10m])) > 0", "rare",
 		"histogram_quantile(0.9, sum by (vmrange) (rate(wait_seconds_bucket[5m]))) > 2",
-		"count(rate(errors_total[1m]) > 2 * rate(errors_total[1h])) > 0",
+		"count(rate(errors_total[1m]) > 2 * rate(errors_total[1h])) > 0", "changes(errors_total[1m]) > 5",
 	}, report.unexplained(), report.text)
 	for _, f := range report.Findings {
 		require.Equal(t, f.Status == compare.Unexplained, len(f.Advice) > 0, f.Query)
