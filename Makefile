@@ -127,7 +127,7 @@ $(PAGE)/node_modules: $(PAGE)/package-lock.json
 	@touch $@
 
 browser: go ## use the web UI in Chromium, Firefox and WebKit, as people do
-	cd $(PAGE)/browser && $(GO) test -tags invariants -timeout 30m . -args $(ARGS)
+	cd $(PAGE)/browser && PATH="$$PATH:$${XDG_CACHE_HOME:-$$HOME/.cache}/barograph/geckodriver/bin" $(GO) test -tags invariants -timeout 30m . -args -all-browsers $(ARGS)
 
 # VIEWS is a pattern of subtests, such as admin/alerts or /dashboard. FLINK=false, AXE=false, SCREENSHOTS= and PICTURES= leave parts out.
 page-tour: FLINK       ?= true
@@ -183,7 +183,8 @@ cover: go ## write coverage.out and print the total
 failover: go ## kill the process that evaluates rules every 20 s for 5 minutes
 	$(GO) test -tags invariants -count=1 -timeout 20m -run '^TestRulesOutliveProcesses$$' -v ./cmd/barograph/e2e/ -failover.kills=15 -failover.every=20s -timing
 
-upgrade: go ## upgrade 12 nodes of release 0.2.0 under load, one at a time, and regroup them
+upgrade: go ## upgrade releases 0.2.0 to 0.5.0 under load, one node at a time, and regroup 12 nodes
+	$(GO) test -tags invariants -count=1 -timeout 40m -run '^Test(RollingUpgrade|RollbackToPreviousRelease)' -v ./cmd/barograph/e2e/ -upgrade.all
 	$(GO) test -tags invariants -count=1 -timeout 40m -run '^TestUpgradeAndRegroup$$' -v ./cmd/barograph/e2e/ -upgrade.nodes=12 $(ARGS)
 
 outage: go ## stop all nodes for 11 minutes while a Prometheus goes on scraping

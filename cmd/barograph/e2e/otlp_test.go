@@ -87,7 +87,7 @@ func (c *otlpCounters) await(n *regionNode, deltas int) {
 // A cluster of 0.3.0 is upgraded while it receives OTLP. A standby and another region of that release then get the
 // start timestamps in the encoding that they know, but no deltas.
 func TestRollingUpgradeWithOTLP(t *testing.T) {
-	previous := release03.build(t)
+	previous := release03.buildToUpgrade(t)
 	beside(t)
 	dir := t.TempDir()
 	r := planZones(t, 3, "--cluster.region=eu")

@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"flag"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -30,6 +31,17 @@ const (
 func (r release) since(first release) bool {
 	order := []release{release01, release02, release03, release04, release05}
 	return slices.Index(order, r) >= slices.Index(order, first)
+}
+
+var upgradeAll = flag.Bool("upgrade.all", false, "also test rolling upgrades from the releases before 0.5.0")
+
+// buildToUpgrade is like build, for a rolling upgrade. Those from older releases are a step of making a release.
+func (r release) buildToUpgrade(t *testing.T) (path string) {
+	t.Helper()
+	if !r.since(release05) && !*upgradeAll {
+		t.Skip("`make upgrade` runs it")
+	}
+	return r.build(t)
 }
 
 // build builds the release from the repository's history, and returns the path of the program. It keeps all processors busy, so

@@ -48,7 +48,7 @@ func TestRollbackToPreviousRelease(t *testing.T) {
 		"standalone of 0.4.0": {1, release04, "0.4.0"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			previous := c.from.build(t)
+			previous := c.from.buildToUpgrade(t)
 			beside(t)
 			r := newRollback(t, c.size, previous, prometheus)
 			defer r.load.start()()

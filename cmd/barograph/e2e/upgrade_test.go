@@ -77,7 +77,7 @@ func (r *region) upgrade(n *regionNode, load *regionLoad) {
 // Three nodes of the last release, and their standby, are upgraded under load, one at a time. With each mix of versions the standby,
 // the backup and a destination of remote write keep up, and in the end each of them has every acknowledged sample.
 func TestRollingUpgradeFromRelease(t *testing.T) {
-	prometheus, previous := testenv.Program(t, "prometheus"), release03.build(t)
+	prometheus, previous := testenv.Program(t, "prometheus"), release03.buildToUpgrade(t)
 	beside(t)
 	backup := bucket.Config{URL: "file://" + t.TempDir()}
 	r := planZones(t, 3, backupRetention)

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"encoding/json"
+	"flag"
 	"io"
 	"net"
 	"net/http"
@@ -72,12 +73,23 @@ const (
 	keyDown      = "\ue015"
 )
 
+var allBrowsers = flag.Bool("all-browsers", false, "also use Firefox and WebKit")
+
+func needAllBrowsers(t *testing.T) {
+	t.Helper()
+	if !*allBrowsers {
+		t.Skip("`make browser` runs it")
+	}
+}
+
 func startFirefox(t *testing.T) *session {
+	needAllBrowsers(t)
 	driver, browser := testenv.Program(t, "geckodriver"), testenv.Program(t, "firefox-esr", "firefox")
 	return startSession(t, exec.Command(driver, "--log=fatal"), "moz:firefoxOptions", map[string]any{"binary": browser, "args": []string{"-headless"}})
 }
 
 func startWebKit(t *testing.T) *session {
+	needAllBrowsers(t)
 	driver, display := testenv.Program(t, "WebKitWebDriver"), testenv.Program(t, "Xvfb")
 	browsers, _ := filepath.Glob("/usr/lib/*/webkit2gtk-4.*/MiniBrowser")
 	if len(browsers) == 0 {
