@@ -26,7 +26,7 @@ import (
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
-// accuracy is what docs/guides/downsampling.md promises of a function over whole windows.
+// accuracy is what docs/reference/data-lifecycle.md promises of a function over whole windows.
 type accuracy int
 
 const (
@@ -339,7 +339,7 @@ func (p *downsampledPair) probe(f form, metric string, aligned, subquery bool) p
 	return q
 }
 
-// TestDownsampledProperties holds the rules of docs/guides/downsampling.md for every function, operator and subquery.
+// TestDownsampledProperties holds the rules of docs/reference/data-lifecycle.md for every function, operator and subquery.
 //
 //  1. A value equals that of raw samples, or the answer has an info or a warning. Steps in raw data always do.
 //  2. What the manual calls exact has no info.

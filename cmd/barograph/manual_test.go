@@ -262,7 +262,7 @@ func TestDocsOfSharedNames(t *testing.T) {
 		case line == "":
 			continue
 		case strings.HasPrefix(line, "# files"):
-			page = pages["docs/operations/node.md"]
+			page = pages["docs/reference/storage.md"]
 			continue
 		case line[0] == '#':
 			continue

@@ -207,7 +207,7 @@ const comparedTemplate = `{{ define "body" }}{{ template "__alertmanagerURL" . }
 {{ end }}{{ end }}`
 
 // Both servers get the same changes in steps. The groups are flushed at odd seconds, between the steps. No alert ends while it is
-// muted, which leaves a stale entry in Alertmanager's log; see "Differences from Alertmanager" in docs/guides/notifications.md.
+// muted, which leaves a stale entry in Alertmanager's log; see "Differences from Alertmanager" in docs/reference/alerting.md.
 func TestSameNotificationsAsAlertmanager(t *testing.T) {
 	program := testenv.Program(t, "prometheus-alertmanager")
 	beside(t)
