@@ -47,6 +47,9 @@ func (d decider) decide(c class, own, theirs history) *edit {
 		e.tail = d.tailAfter(cmp.Or(r.missedEnd, r.push), own)
 		e.tentative = e.tentative || r.inferred || len(own.before(d.span.Mint)) < 2 // A single sample may be a stale marker.
 	case d.hole != nil && d.hole.Running:
+		if c.rule != nil {
+			theirs = sharedResults(c.rule, own, theirs)
+		}
 		merged = fillFailedScrapes(own, theirs)
 	case d.hole != nil:
 		merged = fillGaps(own, theirs)

@@ -27,7 +27,7 @@
 // # Holes
 //
 // Of two active sites, neither is a loser. A site that was down or cut off takes the other's samples only where a series has a gap
-// (fill.go). Of a pushed group, the newer push or deletion counts.
+// (fill.go). Of a pushed group, the newer push or deletion counts (superseded.go).
 //
 // All methods may be called concurrently, but a node makes only one pass, with Merge and Finish, at a time.
 package merge

@@ -24,6 +24,9 @@ const unevaluated = int64(10 * time.Second / time.Millisecond)
 // senderBuffer is how long Prometheus keeps the samples that it could not send, in milliseconds.
 const senderBuffer = int64(2 * time.Hour / time.Millisecond)
 
+// pushSkew is how far apart the timestamps of two sites must be to tell which push is newer, in milliseconds.
+const pushSkew = int64(time.Second / time.Millisecond)
+
 // Hole is a time range of at most a day, or a downsampled month, in which an active site may lack samples that the other one has.
 type Hole struct {
 	series.Span
@@ -43,6 +46,10 @@ type Hole struct {
 }
 
 func (h *Hole) followsOutage() bool { return h.Outage != series.Span{} }
+
+func (h *Hole) fork() Fork {
+	return Fork{Since: h.Mint, Wins: true, Other: Profile{PushInterval: h.PushInterval}, Groups: h.Groups}
+}
 
 // skippedByRule returns the time for which this site has not evaluated the rule of a series. Recording rules catch up on the last
 // timestamps before an outage and on those after it, but alerting rules resume only when the targets have been scraped.
@@ -76,7 +83,7 @@ func (m *Merger) Fill(ctx context.Context, h Hole, batch []chunk.Series) error {
 		return err
 	}
 
-	fork := Fork{Since: h.Mint, Wins: true, Other: Profile{PushInterval: h.PushInterval}, Groups: h.Groups}
+	fork := h.fork()
 	classes := m.newClassifier(fork, shardsOf(batch))
 	var wanted []contested
 	for _, s := range batch {
@@ -206,11 +213,59 @@ func missedPushes(repeats grids, own, theirs history) history {
 		return slices.DeleteFunc(slices.Clone(h), func(s series.Sample) bool { return s.Stale() || isRepeat(s) })
 	}
 
-	ownPushes := pushes(own)
+	ownPushes, theirPushes := pushes(own), pushes(theirs)
 	spacing := repeats.longestInterval() // Between rare pushes, there are repeats to copy.
-	if common := commonSpacing(ownPushes, pushes(theirs)); common != 0 {
+	if common := commonSpacing(ownPushes, theirPushes); common != 0 {
 		spacing = min(spacing, common)
 	}
 	g := gapFill{winner: ownPushes, known: series.Always(), spacing: func(int64) int64 { return spacing }}
-	return slices.DeleteFunc(slices.Clone(theirs), func(s series.Sample) bool { return g.covered(s.T) })
+
+	var missed history
+	var duplicate *series.Sample // the other site's last push, if it was left out
+	for _, s := range theirs {
+		covered := g.covered(s.T)
+		switch {
+		case s.Stale():
+		case isRepeat(s):
+			// A client may read its counters once for each site. Mixing the two values would invent resets.
+			if earlier := ownPushes.before(s.T); sameValue(&s, duplicate) && len(earlier) > 0 {
+				t := s.T
+				s = earlier[len(earlier)-1]
+				s.T = t
+			}
+		case covered && !isFinalValue(s, ownPushes, theirPushes):
+			duplicate = &s
+		default:
+			duplicate, covered = nil, false
+		}
+		if !covered {
+			missed = append(missed, s)
+		}
+	}
+	return missed
+}
+
+// isFinalValue reports whether a push of the other site is the last of both, and changes the value. Neither history may be empty.
+func isFinalValue(push series.Sample, own, theirs history) bool {
+	last := own[len(own)-1]
+	return push.T == theirs[len(theirs)-1].T && push.T > last.T+pushSkew && !sameValue(&push, &last)
+}
+
+// sharedResults returns the other site's results of a rule, without the runs between stale markers of which this site has seen
+// nothing. Those may say only that the other site was blind, as the results of absent() do.
+func sharedResults(r *rule, own, theirs history) (shared history) {
+	interval := r.grids.longestInterval()
+	for len(theirs) > 0 {
+		run := theirs
+		if end := slices.IndexFunc(theirs, series.Sample.Stale); end >= 0 {
+			run = theirs[:end+1]
+		}
+		theirs = theirs[len(run):]
+
+		around := own.within(series.Span{Mint: run[0].T - interval, Maxt: run[len(run)-1].T + interval})
+		if slices.ContainsFunc(around, func(s series.Sample) bool { return !s.Stale() }) {
+			shared = append(shared, run...)
+		}
+	}
+	return shared
 }

@@ -102,12 +102,16 @@ func TestFillOfARunningSite(t *testing.T) {
 		"alerts":                  {series: alerts, own: "0=1 16=1", theirs: "0=1 4=1 8=1 12=1", want: "0=1 16=1"},
 		"rule results":            {series: recorded, own: "0=1 4=stale 16=1", theirs: "0=2 4=2 8=2 12=2 16=2", want: "0=1 4=2 8=2 12=2 16=1"},
 		"results of a blind site": {series: recorded, theirs: "4=1 8=1"},
+		"the same after a blip":   {series: recorded, own: "-4=1 0=stale", theirs: "-4=1 0=stale 8=1 12=1", want: "-4=1 0=stale"},
 
 		"a replica that may still deliver": {series: paired, own: "-4=1 0=1", theirs: "-2=2 2=2 6=2 10=2", want: "-4=1 0=1"},
 		"a replica that has gone on":       {series: paired, own: "-4=1 0=1 16=1", theirs: "-2=2 2=2 6=2 10=2", want: "-4=1 0=1 6=2 10=2 16=1"},
 
 		"a missed push":         {series: pushed, own: "-4=0 0=0 4=0 8=0 12=0 16=0 20=0", theirs: "0=0 3=1 8=1 12=1 16=1", want: "-4=0 0=0 3=1 8=1 12=1 16=1 20=1"},
 		"a newer push":          {series: pushed, own: "-4=0 0=0 3=1 8=1 12=1 16=1", theirs: "0=0 4=0 8=0 12=0 16=0", want: "-4=0 0=0 3=1 8=1 12=1 16=1"},
+		"an older twin":         {series: pushed, own: "-4=0 0=0 3=21 8=21 12=21", theirs: "0=0 2=20 8=20 12=20", want: "-4=0 0=0 3=21 8=21 12=21"},
+		"a newer twin":          {series: pushed, own: "-4=0 0=0 2=20 8=20 17=30", theirs: "0=0 3=21 8=21 12=21", want: "-4=0 0=0 2=20 8=20 12=20 17=30"},
+		"a quick last push":     {series: pushed, own: "-4=0 0=0 2=20 8=20 20=20", theirs: "0=0 3=21 8=21", want: "-4=0 0=0 2=20 3=21 8=21 20=21"},
 		"a missed deletion":     {series: pushed, own: "-4=0 0=0 4=0 8=0 12=0 16=0 20=0", theirs: "0=0 3=stale", want: "-4=0 0=0 3=stale"},
 		"a newer deletion":      {series: pushed, foreign: true, own: "-4=0 0=0 3=stale", theirs: "0=0 4=0 8=0 12=0", want: "-4=0 0=0 3=stale"},
 		"a deletion long ago":   {series: pushed, foreign: true, theirs: "0=0 4=0 8=0 12=0"},
