@@ -129,6 +129,11 @@ func (f *filler) fillPiece(ctx context.Context, other *Status, next piece) (err 
 	if err := f.copy(ctx, peer, hole, &f.left); err != nil {
 		return fmt.Errorf("samples from %s on: %w", time.UnixMilli(next.Mint).UTC().Format(time.RFC3339), err)
 	}
+	if hole.Running {
+		if err := f.opts.Merger.EndSuperseded(ctx, hole); err != nil {
+			return fmt.Errorf("end superseded series of pushed groups: %w", err)
+		}
+	}
 	if next.isNewest(f.cursor().Site.Pair) {
 		if err := f.adoptGroups(ctx, peer); err != nil {
 			return err

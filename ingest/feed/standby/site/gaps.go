@@ -44,8 +44,14 @@ type contact struct {
 // queueLinkGaps records the time without the link, if there was one.
 func queueLinkGaps(p *standby.Pair, c contact) {
 	if p.Seen != 0 {
-		for _, gap := range withoutSpans(series.Span{Mint: p.Seen, Maxt: c.now}, c.outages) {
-			if isGap(gap) {
+		// The total counts, since a restart of either site divides a long failure into short ones.
+		gaps := withoutSpans(series.Span{Mint: p.Seen, Maxt: c.now}, c.outages)
+		var total int64
+		for _, gap := range gaps {
+			total += gap.Maxt - gap.Mint
+		}
+		if total > gapThreshold.Milliseconds() {
+			for _, gap := range gaps {
 				queueGap(p, gap)
 				p.Apart = gap
 			}

@@ -25,11 +25,13 @@ func TestLinkGaps(t *testing.T) {
 		apart   series.Span
 		want    []series.Span
 	}{
-		"the link works":          {silence: gapThreshold},
-		"the link was cut":        {silence: 3 * minute, want: []series.Span{before(3*minute, 0)}},
-		"the other site was down": {silence: 10 * minute, outages: []series.Span{before(9*minute, minute)}},
+		"the link works":            {silence: gapThreshold},
+		"the link was cut":          {silence: 3 * minute, want: []series.Span{before(3*minute, 0)}},
+		"the other site was down":   {silence: 10 * minute, outages: []series.Span{before(9*minute+20*time.Second, 10*time.Second)}},
+		"it restarted during a cut": {silence: 2 * minute, outages: []series.Span{before(minute, minute/2)}, want: []series.Span{before(2*minute, 0)}},
 		"it returned without the link": {
-			silence: 10 * minute, outages: []series.Span{before(9*minute, 5*minute+time.Millisecond)}, want: []series.Span{before(5*minute, 0)},
+			silence: 10 * minute, outages: []series.Span{before(9*minute, 5*minute+time.Millisecond)},
+			want: []series.Span{before(10*minute, 9*minute+time.Millisecond), before(5*minute, 0)},
 		},
 		"only the other site has noticed": {apart: before(4*minute, minute), want: []series.Span{before(4*minute, minute)}},
 		"both have noticed":               {silence: 3 * minute, apart: before(3*minute, -10*time.Second), want: []series.Span{before(3*minute, 0)}},
@@ -38,6 +40,7 @@ func TestLinkGaps(t *testing.T) {
 		for range 2 {
 			queueLinkGaps(&p, contact{now: noon.UnixMilli(), outages: c.outages, apart: c.apart})
 			require.Equal(t, c.want, gapsOf(p), name)
+			p.Seen = noon.UnixMilli()
 		}
 	}
 }

@@ -48,8 +48,11 @@ func (s *Site) lag(m standby.Cursor) time.Duration {
 	return max(s.opts.Clock.Since(time.UnixMilli(m.Until())), 0)
 }
 
-// Followed returns the IDs of the clusters whose history this site has taken over, or has shared.
+// Followed returns the IDs of the clusters whose history this site has taken over, or has shared. A drill takes over nothing.
 func Followed(m standby.Cursor) []string {
+	if m.Site.Drill {
+		return nil
+	}
 	return withIDs(m.Site.Followed, m.Primary)
 }
 
