@@ -30,6 +30,8 @@ type adoption struct {
 	// endedThere has the firing alerts whose ends the other site has sent after this one's last notification, and endedHere those
 	// whose ends this site has sent after the other one's.
 	endedThere, endedHere state.Set
+	// reopened has the alerts that this site has sent as firing after the other one had sent their end. They need another end.
+	reopened state.Set
 }
 
 // adopt returns an entry with the notifications that the other site has sent. The entry keeps the disputed alerts, which still fire
@@ -39,7 +41,7 @@ func (a adoption) adopt(own, theirs *state.Entry) (next *state.Entry, disputed s
 	if a.current {
 		announced = without(within(theirs.Firing, a.firing), union(own.Firing, sharedWith(theirs, a.own), a.endedHere))
 	}
-	shared := union(sharedWith(own, a.other), within(a.endedThere, own.Firing))
+	shared := without(union(sharedWith(own, a.other), within(a.endedThere, own.Firing)), a.reopened)
 	ended := without(shared, union(theirs.Firing, theirs.Uncertain))
 	disputed = within(ended, a.firing)
 
@@ -91,6 +93,7 @@ func (d *dispatcher) adoptLog(l *lane, now time.Time) {
 
 	own, theirs := d.entry(l.key), log.entry(l.key)
 	a.endedThere = l.endedAfter(log.ends[l.key], own.At)
+	a.reopened = d.reopened(l, own, log.ends[l.key])
 	if len(without(within(theirs.Firing, a.firing), own.Firing)) > 0 {
 		a.endedHere = l.endedAfter(d.ownEnds(now)[l.key], theirs.At)
 	}
@@ -114,6 +117,32 @@ func (d *dispatcher) adoptLog(l *lane, now time.Time) {
 	}
 	forget(next, confirmed)
 	d.setEntry(next)
+}
+
+// reopened returns adoption.reopened for a lane, given the times at which the other site has sent ends.
+func (d *dispatcher) reopened(l *lane, own *state.Entry, ends map[state.Hash]int64) (keys state.Set) {
+	suspects := map[state.Hash]bool{}
+	for id, at := range ends {
+		if it := l.members[id]; it != nil && at < own.At && own.Shared.Has(it.key) {
+			suspects[id] = true
+		}
+	}
+	if len(suspects) == 0 {
+		return nil
+	}
+
+	// The entry may have adopted its time from the other site, so only the history tells what this one has sent.
+	for _, n := range slices.Concat(d.view.History, d.history) {
+		if n.Key != l.key || n.Err != "" {
+			continue
+		}
+		for _, id := range n.Firing {
+			if suspects[id] && n.At > ends[id] {
+				keys = append(keys, l.members[id].key)
+			}
+		}
+	}
+	return state.NewSet(keys)
 }
 
 // ownEnds returns endsIn for this site. A round reads the history at most once, however many alerts it adopts.

@@ -21,6 +21,7 @@ func TestAdopt(t *testing.T) {
 		fires, outdated bool
 		// endedThere and endedHere say that a site has sent its end after the other one had announced it.
 		endedThere, endedHere bool
+		reopened              bool
 		known, disputed       bool
 	}{
 		"the other site has sent it":       {theirs: sent, fires: true, known: true},
@@ -28,6 +29,7 @@ func TestAdopt(t *testing.T) {
 		"the other log is outdated":        {theirs: sent, fires: true, outdated: true},
 		"only this site has sent it":       {own: sent, known: true},
 		"the other site has sent its end":  {own: shared(there)},
+		"but this site has repeated it":    {own: shared(there), reopened: true, known: true},
 		"but it still fires here":          {own: shared(there), fires: true, known: true, disputed: true},
 		"it fires again after its end":     {theirs: shared(here), fires: true},
 		"the other site has lost its log":  {own: shared(rebuilt), known: true},
@@ -44,6 +46,9 @@ func TestAdopt(t *testing.T) {
 		}
 		if c.endedHere {
 			a.endedHere = alert
+		}
+		if c.reopened {
+			a.reopened = alert
 		}
 		next, disputed := a.adopt(&c.own, &c.theirs)
 		require.Equal(t, c.known, next.Firing.Has(1), name)
