@@ -55,12 +55,8 @@ var table = []struct {
 	{row{whole, waits, waits, notes, notes, waits, notes, whole}, "standby", reading.standby},
 }
 
-var (
-	// clients are the readers that may be newer than the node that they read.
-	clients = []string{"backfill", "backfill --allow-missing", "export", "export --allow-missing", "compare", "other region"}
-	// keepers are the readers that keep what they have read.
-	keepers = []string{"rule", "backup", "standby"}
-)
+// clients are the readers that may be newer than the node that they read.
+var clients = []string{"backfill", "backfill --allow-missing", "export", "export --allow-missing", "compare", "other region"}
 
 // Scenarios returns the names of the table's columns.
 func Scenarios() (names []string) {
@@ -138,14 +134,15 @@ func (r reading) checkAcrossReleases(column int) {
 	}
 }
 
-// awaitKeepers waits until the keepers have all samples.
+// awaitKeepers waits until the readers that keep what they have read have all samples.
 func (r reading) awaitKeepers() {
 	r.patience = timeout
-	for _, reader := range table {
-		if slices.Contains(keepers, reader.name) {
-			r.await("the "+reader.name+" catches up", func() error { return expect(whole, reader.read(r)) })
-		}
-	}
+	r.await("the rule catches up", func() error { return expect(whole, r.rule()) })
+	r.await("the backup catches up", func() error { return expect(whole, r.backup()) })
+
+	// The standby's backlog is no measure here. A crash makes it compare its history again, which it does every five minutes at most.
+	r.node, r.local = r.follower, true
+	r.await("the standby catches up", func() error { return expect(whole, r.query()) })
 }
 
 func expect(want, got outcome) error {
