@@ -4,10 +4,12 @@ package estimate
 
 import (
 	"errors"
+	"math"
 	"math/rand/v2"
 	"testing"
 
 	"github.com/prometheus/prometheus/model/histogram"
+	promvalue "github.com/prometheus/prometheus/model/value"
 	"github.com/prometheus/prometheus/tsdb/chunkenc"
 	"github.com/stretchr/testify/require"
 
@@ -159,5 +161,37 @@ func TestFill(t *testing.T) {
 		f.Take = func(int64) error { return full }
 		_, _, err = f.Fill(chunks)
 		require.ErrorIs(t, err, full)
+	}
+}
+
+// If a range ends with a stale marker among the raw samples, its extrapolation depends on the number of dropped histograms.
+func TestFillBeforeStaleMarker(t *testing.T) {
+	const downsampled, lastScrape = 40, 892 * second
+	marker := math.Float64frombits(promvalue.StaleNaN)
+	samples := asHistograms(counter(7*second, lastScrape, 0, ten, func(int64) bool { return false }))
+
+	for name, c := range map[string]struct {
+		last        series.Sample
+		wantWidth   int64
+		wantSamples int
+	}{
+		"histogram":        {last: series.Sample{T: lastScrape, FH: samples[len(samples)-1].FH}, wantSamples: 24},
+		"float marker":     {last: series.Sample{T: lastScrape, V: marker}, wantWidth: fiveMinutes, wantSamples: 60},
+		"histogram marker": {last: series.Sample{T: lastScrape, FH: &histogram.FloatHistogram{Sum: marker}}, wantWidth: fiveMinutes, wantSamples: 60},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var raw chunk.Builder
+			for _, s := range samples[downsampled:] {
+				require.NoError(t, raw.Append(s))
+			}
+			require.NoError(t, raw.Append(c.last))
+
+			f := Filler{Take: func(int64) error { return nil }}
+			f.Use = Use{Need: Ends, Start: 900 * second, Step: 1, End: 900 * second, Range: 900 * second}
+			got, width, err := f.Fill(raw.Close(downsample(t, samples[:downsampled], fiveMinutes)))
+			require.NoError(t, err)
+			require.Equal(t, c.wantWidth, width)
+			require.Len(t, secondsOf(t, got), c.wantSamples)
+		})
 	}
 }

@@ -84,7 +84,12 @@ func (f *Filler) outline(chunks []chunk.Chunk) (o outline, err error) {
 			continue
 		}
 		from := len(f.times)
-		if f.times, err = chunk.AllTimestamps(f.times, c); err != nil {
+		if c.Downsampled() {
+			f.times, err = chunk.AllTimestamps(f.times, c)
+		} else {
+			f.times, err = appendValueTimes(f.times, c)
+		}
+		if err != nil {
 			return o, err
 		}
 		for i := from; i < len(f.times); i++ {
@@ -117,6 +122,25 @@ func (f *Filler) outline(chunks []chunk.Chunk) (o outline, err error) {
 	}
 	o.gaps = slices.DeleteFunc(o.gaps, func(g gap) bool { return g.to <= g.from || o.regular && g.intervals == 1 })
 	return o, nil
+}
+
+// appendValueTimes appends the timestamps of a raw chunk, except those of stale markers, which count as missed scrapes in a range.
+func appendValueTimes(dst []int64, c chunk.Chunk) ([]int64, error) {
+	var buffer histogram.FloatHistogram
+	it := chunk.NewIterator([]chunk.Chunk{c})
+	for kind := it.Next(); kind != chunkenc.ValNone; kind = it.Next() {
+		var v float64
+		if kind == chunkenc.ValFloat {
+			_, v = it.At()
+		} else {
+			_, h := it.AtFloatHistogram(&buffer)
+			v = h.Sum
+		}
+		if !promvalue.IsStaleNaN(v) {
+			dst = append(dst, it.AtT())
+		}
+	}
+	return dst, it.Err()
 }
 
 // sees reports whether the result of a step may depend on a histogram that was dropped in a gap.
