@@ -55,7 +55,14 @@ type view struct {
 	busy    chan struct{} // closed when the current proposal has ended
 	retry   int64         // time before which there is no further proposal
 	refused *ingest.Error // why the last proposal failed
+
+	// awayFrom is the start of the term's absence, and awayNoticed when this node first saw it.
+	awayFrom, awayNoticed int64
 }
+
+// absenceSettled reports whether all nodes have had time to report samples from the absence. Its own timestamps cannot tell, since
+// those of a backlog are old from the start.
+func (v *view) absenceSettled(now int64) bool { return now-v.awayNoticed > 2*slack.Milliseconds() }
 
 // New returns Elections. Options.Propose must apply commands to table.
 func New(table *Table, opts Options) (*Elections, error) {
@@ -248,6 +255,9 @@ func (e *Elections) termLocked(pair string, v *view) term {
 		t = v.ahead
 	} else {
 		v.ahead = term{}
+	}
+	if v.awayFrom != t.away.from { // Reports only move the end of an absence.
+		v.awayFrom, v.awayNoticed = t.away.from, e.opts.Clock.Now().UnixMilli()
 	}
 	if v.replica != t.replica {
 		if v.replica != "" {

@@ -26,9 +26,6 @@ func (a absence) has(at int64) bool { return a.from < at && at < a.to }
 // overlaps reports whether a node accepted samples from the absence.
 func (a absence) overlaps(h hearing) bool { return h.oldest < a.to && h.newest > a.from }
 
-// settled reports whether all nodes had enough time to report samples from the absence.
-func (a absence) settled(now int64) bool { return a.to < now-2*slack.Milliseconds() }
-
 // unusual records the interval between two samples, and reports whether it is at least 1.5 times the usual one.
 func (t *term) unusual(from, to int64) bool {
 	if from == math.MinInt64 {
@@ -131,12 +128,12 @@ func (t term) tells(heard, oldest, newest, now int64, set *Settings) (h hearing,
 }
 
 // wants reports whether buffered samples of a standby must be written, and after which timestamp: those since it was
-// elected, and those from an absence of the elected replica.
-func (t term) wants(l leftOut, now int64) (after int64, ok bool) {
+// elected, and those from an absence of the elected replica once that has settled.
+func (t term) wants(l leftOut, settled bool) (after int64, ok bool) {
 	if t.replica == l.replica {
 		return t.after, l.newest > t.after
 	}
-	return t.away.from, t.away.has(l.newest) && t.away.settled(now)
+	return t.away.from, t.away.has(l.newest) && settled
 }
 
 // fate says what to do with a buffered request.
@@ -149,13 +146,13 @@ const (
 	giveUp
 )
 
-// fate returns what to do with samples that a standby sent at came. newest is the newest sample of the elected replica known
-// here.
-func (t term) fate(l leftOut, newest, came, now, most int64) fate {
+// fate returns what to do with samples that a standby sent at came.
+func (t term) fate(l leftOut, v *view, came, now, most int64) fate {
+	newest := v.newest
 	if t.quiet {
 		newest = t.newest // Whether there was an absence is known only once the replica's return is reported.
 	}
-	_, wanted := t.wants(l, now)
+	_, wanted := t.wants(l, v.absenceSettled(now))
 	switch {
 	case !wanted && (t.replica == l.replica || l.newest <= max(t.newest, newest) && !t.away.has(l.newest)):
 		return forget

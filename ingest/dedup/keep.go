@@ -248,7 +248,7 @@ func (e *Elections) fate(l leftOut, came int64) (f fate, over bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	v, t := e.viewLocked(l.pair)
-	return t.fate(l, v.newest, came, now, (set.Failover + keepLonger).Milliseconds()), t.over(v.heard, now, set.Failover.Milliseconds())
+	return t.fate(l, v, came, now, (set.Failover + keepLonger).Milliseconds()), t.over(v.heard, now, set.Failover.Milliseconds())
 }
 
 // stand proposes a replica that was heard more recently than the elected one. Waiting for the next request instead could
@@ -307,9 +307,10 @@ func (e *Elections) userOf(k *kept) (u *scope.User, ok bool) {
 func (e *Elections) judgeAgain(s sender, wanted []leftOut) ingest.Verdict {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	_, t := e.viewLocked(s.pair)
+	v, t := e.viewLocked(s.pair)
+	settled := v.absenceSettled(e.opts.Clock.Now().UnixMilli())
 	for _, l := range wanted {
-		if after, ok := t.wants(l, e.opts.Clock.Now().UnixMilli()); ok && l.sender == s {
+		if after, ok := t.wants(l, settled); ok && l.sender == s {
 			return ingest.Verdict{Known: true, After: after}
 		}
 	}

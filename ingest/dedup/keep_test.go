@@ -117,6 +117,38 @@ func TestBackBeforeFailover(t *testing.T) {
 	}
 }
 
+// After an outage, both replicas send their backlog. Its first half looks like an absence until the node that got it has reported.
+func TestBacklogOnSeveralNodes(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const interval, scrapes = 5 * time.Second, 10
+		c := newNodes(t, 2, Options{})
+		defer c.stop()
+		for range scrapes {
+			c.sendNow(1, "a")
+			time.Sleep(interval)
+		}
+
+		var ofA, ofB []int64
+		for range 2 * scrapes {
+			ofA = append(ofA, time.Now().UnixMilli())
+			ofB = append(ofB, time.Now().Add(time.Second).UnixMilli())
+			time.Sleep(interval)
+		}
+
+		time.Sleep(gather / 2)
+		require.Equal(t, http.StatusNoContent, post(c.doors[1], "", scraped(t, "a", ofA[:scrapes]...)).Code)
+		c.mu.Lock()
+		c.delays = map[int]time.Duration{1: reviewing}
+		c.mu.Unlock()
+		require.Equal(t, http.StatusNoContent, post(c.doors[0], "", scraped(t, "a", ofA[scrapes:]...)).Code)
+		require.Equal(t, http.StatusNoContent, post(c.doors[0], "", scraped(t, "b", ofB[:scrapes]...)).Code)
+
+		time.Sleep(4 * interval)
+		require.Equal(t, strings.Repeat("a", 3*scrapes), c.stored())
+		require.Zero(t, c.keptBytes())
+	})
+}
+
 // The node that heard the elected replica dies with it: the new term leaves a gap for samples that the node may have
 // accepted.
 func TestNobodySaysWhatWasTaken(t *testing.T) {

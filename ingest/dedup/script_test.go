@@ -51,6 +51,8 @@ type nodes struct {
 	mu  sync.Mutex
 	off bool
 	lag time.Duration
+	// delays says how long the proposals of a node take to reach the leader.
+	delays map[int]time.Duration
 	// queues keep the order of commands for each table.
 	queues []chan proposed
 }
@@ -91,7 +93,12 @@ func (c *nodes) stop() {
 }
 
 // propose applies the command on node 0, the leader, and later on the others.
-func (c *nodes) propose(ctx context.Context, _ int, command []byte) ([]byte, error) {
+func (c *nodes) propose(ctx context.Context, node int, command []byte) ([]byte, error) {
+	c.mu.Lock()
+	delay := c.delays[node]
+	c.mu.Unlock()
+	time.Sleep(delay)
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.off {

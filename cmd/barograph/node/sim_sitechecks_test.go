@@ -232,7 +232,11 @@ func (m *twoSites) checkSpacing(n *simNode, selector string, p period, want spac
 		// Each seam may shorten an interval, and two quick switches make up to four seams.
 		const run = 6
 		if i >= run && to.Sub(samples[i-run].Timestamp) <= run/2*want.interval {
-			wrong = append(wrong, fmt.Sprintf("there are twice the samples before %.3f", m.elapsed(to)))
+			var times []float64
+			for _, s := range samples[i-run : i+1] {
+				times = append(times, m.elapsed(s.Timestamp))
+			}
+			wrong = append(wrong, fmt.Sprintf("there are twice the samples at %.3f", times))
 		}
 	}
 	m.failAll(selector+" on "+n.name, wrong)
