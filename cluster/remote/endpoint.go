@@ -109,7 +109,7 @@ func (e Endpoint) explain(resp *http.Response) string {
 	case http.StatusNotFound, http.StatusMethodNotAllowed:
 		return e.Unsupported
 	case http.StatusUnauthorized:
-		return "check the user and password in " + e.ConfigKey
+		return "check the credentials in " + e.ConfigKey
 	case http.StatusForbidden:
 		return "check that the user in " + e.ConfigKey + " has the role copy"
 	}

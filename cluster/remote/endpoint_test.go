@@ -53,7 +53,7 @@ func TestPostExplainsStatus(t *testing.T) {
 	}{
 		{http.StatusNotFound, "ignored", "404 Not Found: it is too old"},
 		{http.StatusMethodNotAllowed, "ignored", "405 Method Not Allowed: it is too old"},
-		{http.StatusUnauthorized, "ignored", "401 Unauthorized: check the user and password in barograph.test"},
+		{http.StatusUnauthorized, "ignored", "401 Unauthorized: check the credentials in barograph.test"},
 		{http.StatusForbidden, "ignored", "403 Forbidden: check that the user in barograph.test has the role copy"},
 		{http.StatusServiceUnavailable, "not \xff ready", "503 Service Unavailable: not ? ready"},
 		{http.StatusBadGateway, strings.Repeat("x", 2*maxErrorBytes), "502 Bad Gateway: " + strings.Repeat("x", maxErrorBytes)},

@@ -112,7 +112,7 @@ func TestRegionWithUsers(t *testing.T) {
 	require.NoError(t, bj.node.Reload())
 	_, text = bj.do(http.MethodGet, query, "")
 	require.Contains(t, text, "region shanghai is left out")
-	require.Contains(t, text, "401 Unauthorized: check the user and password")
+	require.Contains(t, text, "401 Unauthorized: check the credentials")
 	require.NotContains(t, text, "guess")
 	resp, text := bj.do(http.MethodGet, query+"&partial_response=false", "")
 	require.Equal(t, http.StatusServiceUnavailable, resp.StatusCode)
