@@ -15,12 +15,15 @@ import (
 //	primary, if complete ─► secondary, if complete ─► primary, with a warning
 //
 // After a lost uplink, both sites decline, since neither can tell which of them was cut off. This node can, if it has lost only the
-// primary. A global rule then stays with the secondary, because it would page for the primary's gap.
+// primary. A global rule then stays with the secondary, because it would page for the primary's gap. A site records its
+// gap only when it reaches the other one again. If this node reaches it sooner, the request tells it that it was away.
 
 const (
 	// needsHeader has the time range, in Unix milliseconds, without which a site is to decline. Release 0.5.0 ignores it.
 	needsHeader = "Barograph-Needs"
 	needsFormat = "%d,%d"
+	// awayHeader says that the client had lost only this site during that time.
+	awayHeader = "Barograph-Was-Away"
 	// declinedHeader marks the empty response of a site that lacks some of it.
 	declinedHeader = "Barograph-Declined"
 	// maxDiversions brings a request back to the primary.
@@ -36,6 +39,9 @@ func (r *Regions) declines(h http.Header) bool {
 	var span series.Span
 	if _, err := fmt.Sscanf(h.Get(needsHeader), needsFormat, &span.Mint, &span.Maxt); err != nil || r.opts.Active == nil {
 		return false
+	}
+	if h.Get(awayHeader) != "" && r.opts.OutOfTouch != nil && r.opts.OutOfTouch(span) {
+		return true
 	}
 	return !r.opts.Engine.Coverage(span.Mint, span.Maxt).Complete()
 }
@@ -59,7 +65,7 @@ func (m *member) divert(declined *region, span *series.Span) {
 	if m.other.Load() != declined || m.spare == nil || m.diversions == maxDiversions { // Another part of the query was faster.
 		return
 	}
-	if q.rule != nil && m.diversions == maxDiversions-1 && m.spare.wasAway(span) && !declined.wasAway(span) {
+	if q.rule != nil && m.diversions == maxDiversions-1 && m.spare.wasAwayAlone(span) {
 		m.diversions++
 		return
 	}
@@ -74,4 +80,9 @@ func (m *member) divert(declined *region, span *series.Span) {
 func (g *region) wasAway(span *series.Span) bool {
 	found := g.foundAt.Load()
 	return span != nil && found != 0 && found+gapMargin >= span.Mint
+}
+
+// wasAwayAlone reports whether that holds for the site, but not for the other site of its region.
+func (g *region) wasAwayAlone(span *series.Span) bool {
+	return g.wasAway(span) && g.sibling != nil && !g.sibling.wasAway(span)
 }

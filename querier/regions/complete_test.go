@@ -70,6 +70,49 @@ func TestRulesAvoidTheSiteThatWasAway(t *testing.T) {
 	})
 }
 
+// Until the sites reach each other again, neither knows of a gap.
+func TestSiteThatReturnsBeforeItsLink(t *testing.T) {
+	inWorld(t, querier.Options{}, func(w *world) {
+		w.copyOf("c")
+		var linkWorks, secondaryAsked atomic.Bool
+		for _, host := range []string{"c", "copy"} {
+			e, err := querier.New(w.stores["c"], querier.Options{Unfilled: func() []series.Span {
+				if host == "copy" {
+					secondaryAsked.Store(true)
+				}
+				return nil
+			}})
+			require.NoError(t, err)
+			w.t.Cleanup(func() { require.NoError(t, e.Close()) })
+			w.current[host].Store(New(Options{
+				Engine:     e.Apart(),
+				Region:     "c",
+				Active:     func() (time.Time, bool) { return time.Time{}, host == "copy" },
+				OutOfTouch: func(series.Span) bool { return !linkWorks.Load() },
+			}))
+		}
+		readsSecondary := func() bool {
+			secondaryAsked.Store(false)
+			v, warnings, _ := w.value("count(up)")
+			require.Equal(t, 30.0, v)
+			require.Equal(t, nothing, warnings)
+			return secondaryAsked.Load()
+		}
+
+		time.Sleep(probeUp + silence)
+		require.False(t, readsSecondary(), "only the link is broken")
+
+		w.net.Cut("a", "c")
+		time.Sleep(probeUp + probeTime)
+		w.net.Heal("a", "c")
+		time.Sleep(probeUp + probeTime)
+		require.True(t, readsSecondary(), "the primary had lost its uplink")
+
+		linkWorks.Store(true)
+		require.False(t, readsSecondary(), "it has filled its gap")
+	})
+}
+
 func TestCompletePrimaryIsAskedAlone(t *testing.T) {
 	inWorld(t, querier.Options{}, func(w *world) {
 		w.copyOf("c")

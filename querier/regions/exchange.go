@@ -46,6 +46,7 @@ type exchange struct {
 	to       *region
 	rule     *rule                 // nil unless a global rule asks
 	needs    string                // see needsHeader
+	wasAway  bool                  // see awayHeader
 	refused  atomic.Pointer[error] // why a response that has arrived can't be used
 	ctx      context.Context
 	watchdog *remote.Watchdog // runs while Recv waits for the region
@@ -167,6 +168,9 @@ func (x *exchange) post() (*remote.Response, error) {
 	}
 	if x.needs != "" {
 		header.Set(needsHeader, x.needs)
+		if x.wasAway {
+			header.Set(awayHeader, "true")
+		}
 	}
 	resp, err := remote.Try(x.ctx, &g.failover, g.URLs, func(ctx context.Context, url string) (*remote.Response, error) {
 		resp, err := endpoint.Post(ctx, g.Client, remote.Request{URL: url, Header: header, Body: body, Progress: x.watchdog.Reset})

@@ -192,6 +192,7 @@ func (m *member) remote(other *region, what demand) leaf.Node {
 	return wire.NewRemote(func(ctx context.Context, method string) (wire.ClientConn, error) {
 		x := other.exchange(ctx, wireRequest{method: method, label: q.label, incomplete: q.incomplete})
 		x.rule, x.needs = q.rule, needs
+		x.wasAway = other.wasAwayAlone(what.span)
 		x.warn = func(text string) { q.passOn(m.name, text) }
 		x.lacks = func(c coverage.Coverage) { m.adopt(ctx, c) }
 		x.count = func(bytes int) error {

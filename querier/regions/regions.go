@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/barograph-db/barograph/querier"
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 const (
@@ -34,6 +35,8 @@ type Options struct {
 	Promoted time.Time
 	// Active is set if this cluster is one of two active sites. It takes the place of Promoted, and says whether it is the secondary.
 	Active func() (promoted time.Time, secondary bool)
+	// OutOfTouch reports whether this active site has lost the other one during a time range, and has yet to reach it again. Optional.
+	OutOfTouch func(series.Span) bool
 	// Waiting reports whether this cluster lacks samples up to a time, in Unix milliseconds, because of an outage. It is then
 	// missing for global rules. Optional.
 	Waiting func(at int64) bool

@@ -21,6 +21,12 @@ func (s *stack) missing() []coverage.Missing {
 	return missing
 }
 
+// outOfTouch is regions.Options.OutOfTouch.
+func (s *stack) outOfTouch(span series.Span) bool {
+	own := s.site.Load()
+	return own != nil && own.OutOfTouch(span)
+}
+
 // unfilled is querier.Options.Unfilled. The Site is built after the query engine.
 func (s *stack) unfilled() []series.Span {
 	if own := s.site.Load(); own != nil {

@@ -25,6 +25,7 @@ func (s *stack) openRegions() func(names string, incomplete bool) (api.Regions, 
 	}
 	if s.duties.Pairs {
 		opts.Active = s.activeRole
+		opts.OutOfTouch = s.outOfTouch
 	}
 	if s.duties.Mirrors {
 		opts.Until = func() time.Time { return time.UnixMilli(s.states.standby.Cursor().Until()) }

@@ -32,6 +32,13 @@ func (s *Site) FillsGaps() bool {
 	return other != nil && s.fillsGaps(other) && (len(pair.Gaps) > 0 || s.opts.Clock.Since(time.UnixMilli(pair.Seen)) > gapThreshold)
 }
 
+// OutOfTouch reports whether a time range overlaps a failure of the link that this active site has yet to record as a gap.
+func (s *Site) OutOfTouch(span series.Span) bool {
+	seen := s.cursor().Site.Pair.Seen
+	silence := series.Span{Mint: seen, Maxt: s.opts.Clock.Now().UnixMilli()}
+	return seen != 0 && isGap(silence) && silence.Overlaps(span)
+}
+
 // contact is what a site knows when it has read the other one. Times are in Unix milliseconds.
 type contact struct {
 	now int64
