@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/prometheus/model/histogram"
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/querier"
@@ -221,4 +222,22 @@ func TestEmptyAfterDeletion(t *testing.T) {
 	require.Equal(t, "orders has no samples. They may have been deleted.", r.Text)
 	require.Empty(t, r.Nearest)
 	require.ElementsMatch(t, []string{"production", "staging"}, why(`http_limits{env="test"}`).Values)
+}
+
+// A function can also return nothing because it cannot use the samples of its range.
+func TestEmptyDespiteALongRange(t *testing.T) {
+	mem, ls := &queriertest.Mem{}, series.FromStrings("__name__", "latency")
+	for minute := range int64(20) {
+		sample := series.Sample{T: minute * time.Minute.Milliseconds(), H: &histogram.Histogram{}}
+		require.NoError(t, mem.Write(t.Context(), []queriertest.Sample{{Labels: ls, Sample: sample}}))
+	}
+	e, err := querier.New(mem, querier.Options{})
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, e.Close()) })
+
+	form := url.Values{"query": {"deriv(latency[10m])"}, "start": {"600"}, "end": {"900"}, "step": {"60"}}
+	r := reasons(t, get(t, handler(t, e), "/api/v1/status/empty?"+form.Encode()))
+	require.Len(t, r, 1)
+	require.Equal(t, "deriv returns nothing for these samples.", r[0].Text)
+	require.Empty(t, r[0].Changes)
 }

@@ -309,14 +309,19 @@ func unwrap(e parser.Expr) parser.Expr {
 
 // tooShort explains that a range has too few samples, and suggests a longer one.
 func (s *search) tooShort(n *parser.Call, m *parser.MatrixSelector, w Window, r Reason) error {
-	r.Cause = ShortSpan
-	r.Text = fmt.Sprintf("%s needs two samples within %s, but no series has two.", n.Func.Name, model.Duration(m.Range))
+	const perRange = 4 // The recommended number, since a scrape may fail.
 	apart, err := s.distance(*m, w.End)
 	if err != nil {
 		return err
 	}
+	if apart > 0 && m.Range >= perRange*apart { // The range is not the cause.
+		s.add(r)
+		return nil
+	}
+
+	r.Cause = ShortSpan
+	r.Text = fmt.Sprintf("%s needs two samples within %s, but no series has two.", n.Func.Name, model.Duration(m.Range))
 	if apart > 0 {
-		const perRange = 4 // The recommended number, since a scrape may fail.
 		r.Text = fmt.Sprintf("%s needs two samples within %s, but samples are about %s apart.", n.Func.Name, model.Duration(m.Range), model.Duration(apart))
 		to := model.Duration(niceRange(perRange * apart)).String()
 		if c, ok := widen(s.text, find(s.text, int(m.PositionRange().Start)), to); ok {
