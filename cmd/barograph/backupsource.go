@@ -175,9 +175,12 @@ func clusterTable(clusters []*restore.Cluster, target string) string {
 	fmt.Fprint(tw, "  ID\tNAME\tNEWEST BACKUP")
 	for _, c := range clusters {
 		fmt.Fprintf(tw, "\n  %s\t%s\t%s", escape(c.ID), escape(cmp.Or(c.Name, "-")), backupTime(c.Newest()))
-		if c.ID == target {
+		switch {
+		case c.ID == target:
 			fmt.Fprint(tw, "  (the target)")
-		} else if c.Successor(clusters) != nil {
+		case c.Drill:
+			fmt.Fprint(tw, "  (a drill)")
+		case c.Successor(clusters) != nil:
 			fmt.Fprint(tw, "  (a predecessor)")
 		}
 	}

@@ -110,6 +110,9 @@ func (c *restorer) cluster(s streams, store *backups, target string, asOf pointI
 		return nil, fmt.Errorf("%s has backups of several clusters; choose one with --cluster=ID:\n%s", store.location, clusterTable(store.clusters, target))
 	}
 	if c.source.cluster == "" && c.source.asOf == "" && len(store.clusters) > 1 {
+		if clusters[0].Drill {
+			return nil, fmt.Errorf("the other cluster's backups are those of a drill; choose one with --cluster=ID:\n%s", clusterTable(store.clusters, target))
+		}
 		if slices.ContainsFunc(store.clusters, func(own *restore.Cluster) bool { return own.ID == target && own.Succeeds(clusters[0]) }) {
 			return nil, fmt.Errorf("the target has taken over from another cluster, and has newer backups of its own; choose one with --cluster=ID:\n%s",
 				clusterTable(store.clusters, target))

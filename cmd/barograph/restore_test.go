@@ -263,6 +263,24 @@ func TestRestoreAfterASwitchOfSites(t *testing.T) {
 	require.Contains(t, r.restore(0, dir), "Backup:   cluster east (ab12)")
 }
 
+func TestRestoreAfterADrill(t *testing.T) {
+	dir, r := t.TempDir(), newRestoreTarget(t)
+	writeBackups(t, dir, "ef56", "west")
+	drill := writeBackups(t, dir, "ab12", "east")
+	next := drill.newest
+	next.Time += 60_000
+	next.Drill = true
+	drill.put(t, next)
+
+	require.Contains(t, r.restore(1, dir), `choose one with --cluster=ID:
+  ID    NAME  NEWEST BACKUP
+  ef56  west  2026-01-02T12:01:00.000Z  (the target)
+  ab12  east  2026-01-02T12:02:00.000Z  (a drill)
+`)
+	require.Empty(t, r.samples)
+	require.Contains(t, r.restore(0, dir, "--cluster=west"), "Backup:   cluster west (ef56)")
+}
+
 func TestRestoreRejectsWrongFlags(t *testing.T) {
 	dir, r := t.TempDir(), newRestoreTarget(t)
 	writeBackups(t, dir, "ab12", "prod")

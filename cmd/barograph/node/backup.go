@@ -27,6 +27,7 @@ func (s *stack) openBackup(*scope) error {
 		Now: s.clock.Now, Clock: s.clock,
 		Peers: s.peers, State: s.states.backup, ClusterID: s.clusterID, Name: s.cfg.Name, Region: s.cfg.Cluster.Region,
 		Followed: func() []string { return site.Followed(s.states.standby.Cursor()) },
+		Drill:    func() bool { return s.states.standby.Cursor().Site.Drill },
 		Changes:  s.changes, Store: s.feedStore(), Catalog: s.readCatalog,
 		Retention: s.feedRetention, Corrections: s.states.merge.Corrections,
 		KeptFrom: s.db.KeptFrom, Expired: s.states.retention.History, Slowdown: s.admission.Slowdown, Logger: s.logger, Registerer: s.registry,

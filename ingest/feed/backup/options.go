@@ -37,6 +37,8 @@ type Options struct {
 	Name, Region string
 	// Followed returns archive.Manifest.Followed. It may be nil.
 	Followed func() []string
+	// Drill returns archive.Manifest.Drill. It may be nil.
+	Drill func() bool
 
 	Changes *feed.Reporter
 	Store   feed.Store

@@ -68,6 +68,7 @@ func (s *session) round(ctx context.Context, settings Settings, request *Request
 		return err
 	}
 	m := archive.Manifest{CompleteAt: s.checkpoint.CompleteAt, Missing: uncopied(s.cursor), Coverage: lacked.Merge(s.opts.Store.Losses())}
+	m.Drill = s.opts.Drill != nil && s.opts.Drill()
 	if s.opts.Followed != nil {
 		m.Followed = s.opts.Followed()
 	}

@@ -34,6 +34,8 @@ type Manifest struct {
 	Software string `json:"software,omitempty"`
 	// Followed has the IDs of the clusters that this one has been a standby of, or active beside. Release 0.5.0 ignores it.
 	Followed []string `json:"followed,omitempty"`
+	// Drill is set if the cluster is a standby that has been promoted for a drill. Release 0.5.0 ignores it.
+	Drill bool `json:"drill,omitempty"`
 
 	// Number is higher than that of any manifest that the writer has seen. It is 0 in version 1, which lacks the next two
 	// fields too.

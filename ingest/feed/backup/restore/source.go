@@ -42,6 +42,8 @@ type Cluster struct {
 	ID, Name, Region string
 	// Followed has the IDs of the clusters that it has followed, as its newest manifest names them.
 	Followed []string
+	// Drill is set if its newest backup was written during a drill.
+	Drill bool
 	// Entries are the manifests of one branch, the oldest first. There is at least one.
 	Entries archive.History
 	// Branches has all branches. If there are several, Entries are those of the last one, which may be any writer's.
@@ -97,7 +99,8 @@ func (s *Source) Clusters(ctx context.Context) ([]*Cluster, error) {
 		c.Branches = history.Branches()
 		c.Entries = c.Branches[len(c.Branches)-1].History
 		err = c.walk(ctx, len(c.Entries)-1, func(m *archive.Manifest) (bool, error) {
-			c.Name, c.Region, c.Followed = m.Name, m.Region, m.Followed
+			c.Name, c.Region = m.Name, m.Region
+			c.Followed, c.Drill = m.Followed, m.Drill
 			return true, nil
 		})
 		if err != nil && !errors.Is(err, archive.ErrNewer) { // That must not hide the other clusters.
