@@ -280,6 +280,9 @@ func (c *restorer) sendSamples(ctx context.Context, s streams, plan *restore.Pla
 		missing = append(missing, errors.New("the target rejected some samples"))
 	}
 	fmt.Fprintf(s.out, "Restored %s in %s.\n", counted(result.Samples, "sample"), time.Since(p.start).Round(time.Millisecond))
+	if err == nil && len(c.match) > 0 && result.Samples == 0 && len(result.Rejected) == 0 && len(losses) == 0 {
+		fmt.Fprintln(s.err, "warning: --match selects no samples of this backup; check the selector, or add --as-of if the series were deleted")
+	}
 	return missing, err
 }
 

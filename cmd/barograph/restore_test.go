@@ -281,6 +281,13 @@ func TestRestoreAfterADrill(t *testing.T) {
 	require.Contains(t, r.restore(0, dir, "--cluster=west"), "Backup:   cluster west (ef56)")
 }
 
+func TestRestoreWarnsOfAnEmptyMatch(t *testing.T) {
+	dir, r := t.TempDir(), newRestoreTarget(t)
+	writeBackups(t, dir, "ab12", "prod")
+	require.Contains(t, r.restore(0, dir, "--match=misspelt"), "--match selects no samples")
+	require.NotContains(t, r.restore(0, dir, `--match={__name__=~".+"}`), "--match selects no samples")
+}
+
 func TestRestoreRejectsWrongFlags(t *testing.T) {
 	dir, r := t.TempDir(), newRestoreTarget(t)
 	writeBackups(t, dir, "ab12", "prod")
