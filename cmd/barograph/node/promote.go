@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"time"
 
@@ -71,6 +72,25 @@ func (n *Node) watchRole(ctx context.Context) error {
 	return nil
 }
 
+// checkRestart returns an error if a standby would not come back from its promotion as intended. It restarts with the files on its
+// disk, while the loaded ones decide whether the promotion is a drill.
+func (n *Node) checkRestart() error {
+	if !n.duties.Mirrors {
+		return nil
+	}
+	n.reload.Lock()
+	defer n.reload.Unlock()
+
+	file, _, err := n.loadFile()
+	if err != nil {
+		return fmt.Errorf("this node could not restart as a primary, because its configuration is invalid: %w", err)
+	}
+	if file.Barograph.Notifications.Off() != n.file.Load().Barograph.Notifications.Off() {
+		return errors.New("barograph.notifications.enabled, which decides between a drill and a switch, has changed in the file; reload this site first")
+	}
+	return nil
+}
+
 var errNotFollowing = errors.New("this cluster does not follow a region: barograph.follow is not in its configuration, or was not at the start")
 
 // roleRoutes change the role of a cluster with barograph.follow.
@@ -90,6 +110,9 @@ func (s *stack) roleRoutes(shutdown context.Context) []route {
 	}
 
 	promote := change(func(ctx context.Context, r *http.Request) error {
+		if err := s.checkRestart(); err != nil {
+			return cluster.Refusal(err)
+		}
 		err := own.Promote(ctx, site.PromoteOptions{Force: r.FormValue("force") == "true", Now: r.FormValue("now") == "true"})
 		if err != nil || r.FormValue("wait") == "false" {
 			return err

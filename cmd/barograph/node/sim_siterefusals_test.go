@@ -92,3 +92,27 @@ func TestSecondaryWithAShorterRetentionNeedsForce(t *testing.T) {
 		require.NoError(t, secondary.request(http.MethodPost, promotePath+"&force=true", "", nil))
 	})
 }
+
+// A promoted node restarts with the file on its disk.
+func TestPromotionWithAnEditedFile(t *testing.T) {
+	withIdleStandby(t, func(t *testing.T, m *twoSites, primary, standby *simNode) {
+		loaded, err := os.ReadFile(standby.cfg.ConfigFile)
+		require.NoError(t, err)
+		drill := strings.Replace(string(loaded), "notifications: {enabled: true}", "notifications: {enabled: false}", 1)
+
+		for want, text := range map[string]string{
+			"its configuration is invalid": string(loaded) + "barograph: {}\n",
+			"reload this site first":       drill,
+		} {
+			require.NoError(t, os.WriteFile(standby.cfg.ConfigFile, []byte(text), 0o600))
+			require.ErrorContains(t, standby.request(http.MethodPost, promotePath, "", nil), want)
+			findings := standby.running().node.site.Load().Check(t.Context()).Findings
+			require.Contains(t, strings.Join(findings, " "), want)
+		}
+		time.Sleep(time.Minute)
+		require.Equal(t, []string{primary.name}, names(primaries(m.nodes)))
+
+		require.NoError(t, os.WriteFile(standby.cfg.ConfigFile, loaded, 0o600))
+		m.promote(m.standby)
+	})
+}

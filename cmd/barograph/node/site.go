@@ -150,6 +150,9 @@ func (s *stack) checkAsPrimary(ctx context.Context) (findings []string) {
 	if !s.cfg.Web.EnableAdminAPI {
 		findings = append(findings, "This node lacks --web.enable-admin-api, so it would refuse the promotion.")
 	}
+	if err := s.checkRestart(); err != nil {
+		findings = append(findings, "A promotion would be refused: "+err.Error()+".")
+	}
 	for _, address := range s.notifier.Check(ctx) {
 		findings = append(findings, "The Alertmanager at "+address+" does not accept alerts from this node.")
 	}
