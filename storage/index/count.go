@@ -67,14 +67,14 @@ func (c *counting) nameLocked(number int) error {
 			continue
 		}
 		some = true
-		n.Bytes += count * uint64(len(p.value))
-		n.Values.Add(p.value)
-		c.counts.Pairs.AddPair(n.Name, p.value)
+		n.Bytes += count * uint64(len(p.value()))
+		n.Values.Add(p.value())
+		c.counts.Pairs.AddPair(n.Name, p.value())
 		if n.Name == model.MetricNameLabel {
-			c.metrics.offer(count, p.value)
+			c.metrics.offer(count, p.value())
 		}
 		if c.labels.wants(count) {
-			c.labels.offer(count, n.Name+"="+p.value)
+			c.labels.offer(count, n.Name+"="+p.value())
 		}
 	}
 	if some {

@@ -1,6 +1,10 @@
 package index
 
-import "github.com/barograph-db/barograph/storage/series"
+import (
+	"slices"
+
+	"github.com/barograph-db/barograph/storage/series"
+)
 
 // Expander is Reader.AppendLabels for a batch of series. It keeps its buffers from one batch to the next.
 //
@@ -11,11 +15,9 @@ type Expander struct {
 	sets    [][]byte
 	numbers []uint32 // of the labels of all series
 	ends    []int    // of each series in numbers
-	labels  []expandedLabel
-	touched byte // keeps the compiler from dropping reads
+	labels  []string // encoded
+	touched byte     // keeps the compiler from dropping reads
 }
-
-type expandedLabel struct{ name, value string }
 
 // Load looks up the labels of some series, and returns their size. The Reader may be closed afterwards.
 func (e *Expander) Load(r Reader, ids []uint32) (bytes int) {
@@ -37,31 +39,16 @@ func (e *Expander) Load(r Reader, ids []uint32) (bytes int) {
 	}
 	clear(e.sets)
 
-	for _, number := range e.numbers {
-		touched += byte(m.mu.pairs.at(number).name)
+	e.labels = slices.Grow(e.labels, len(e.numbers))[:len(e.numbers)]
+	for i, number := range e.numbers {
+		e.labels[i] = m.mu.pairs.at(number).encoded
 	}
-	for _, number := range e.numbers {
-		p := m.mu.pairs.at(number)
-		name := m.mu.names[p.name].text
-		e.labels = append(e.labels, expandedLabel{name, p.value})
-		bytes += fieldBytes(name) + fieldBytes(p.value)
-	}
-	for i := range e.labels {
-		if value := e.labels[i].value; value != "" {
-			touched += value[0] + value[len(value)-1]
-		}
+	for _, label := range e.labels {
+		touched += label[0] + label[len(label)-1]
+		bytes += len(label)
 	}
 	e.touched = touched
 	return bytes
-}
-
-// fieldBytes returns the size of a name or a value with its length.
-func fieldBytes(s string) int {
-	n := len(s) + 1
-	for length := len(s); length >= 0x80; length >>= 7 {
-		n++
-	}
-	return n
 }
 
 // AppendLabels appends the label bytes of the i-th series of the batch to dst, or nothing if it is not in the index.
@@ -70,8 +57,8 @@ func (e *Expander) AppendLabels(dst series.Labels, i int) series.Labels {
 	if i > 0 {
 		from = e.ends[i-1]
 	}
-	for _, l := range e.labels[from:e.ends[i]] {
-		dst = series.AppendPair(dst, l.name, l.value)
+	for _, label := range e.labels[from:e.ends[i]] {
+		dst = append(dst, label...)
 	}
 	return dst
 }

@@ -130,8 +130,11 @@ func (m *Mem) pairLocked(label, value []byte) uint32 {
 	if n, ok := m.mu.pairs.find(number, value, hash); ok {
 		return n
 	}
-	n := m.mu.pairs.insert(number, value, hash)
-	m.mu.storedBytes += int64(len(value))
+
+	var scratch [256]byte
+	encoded := series.AppendPair(scratch[:0], label, value)
+	n := m.mu.pairs.insert(pair{encoded: string(encoded), name: number, hash: hash})
+	m.mu.storedBytes += int64(len(encoded))
 	m.mu.names[number].pairs = append(m.mu.names[number].pairs, n)
 	return n
 }
@@ -151,7 +154,7 @@ func (m *Mem) Remove(ids *roaring.Bitmap) {
 		for n := range pairNumbers(m.mu.sets.get(id)) {
 			p := m.mu.pairs.at(n)
 			p.remove(id)
-			m.mu.expandedBytes -= int64(len(m.mu.names[p.name].text) + len(p.value))
+			m.mu.expandedBytes -= int64(len(m.mu.names[p.name].text) + len(p.value()))
 			if p.len() == 0 {
 				poorer[p.name] = true
 			}
@@ -163,7 +166,7 @@ func (m *Mem) Remove(ids *roaring.Bitmap) {
 		owner.pairs = slices.DeleteFunc(owner.pairs, func(n uint32) bool {
 			gone := m.mu.pairs.at(n).len() == 0
 			if gone {
-				m.mu.storedBytes -= int64(len(m.mu.pairs.at(n).value))
+				m.mu.storedBytes -= int64(len(m.mu.pairs.at(n).encoded))
 				m.mu.pairs.remove(n)
 			}
 			return gone
@@ -219,8 +222,7 @@ func (r Reader) Close() { r.m.mu.RUnlock() }
 // AppendLabels appends the label bytes of a series to dst, or nothing if it is not in the index.
 func (r Reader) AppendLabels(dst series.Labels, id uint32) series.Labels {
 	for n := range pairNumbers(r.m.mu.sets.get(id)) {
-		p := r.m.mu.pairs.at(n)
-		dst = series.AppendPair(dst, r.m.mu.names[p.name].text, p.value)
+		dst = append(dst, r.m.mu.pairs.at(n).encoded...)
 	}
 	return dst
 }

@@ -207,11 +207,11 @@ func (s *labelSearch) valuesOfSeries(name string) ([]string, error) {
 			}
 			if p := m.mu.pairs.at(n); p.name == number {
 				if !seen[n] {
-					if _, known := slices.BinarySearch(s.Known, p.value); known {
+					if _, known := slices.BinarySearch(s.Known, p.value()); known {
 						seen[n] = true
 					} else if s.has(id) {
 						seen[n] = true
-						found = append(found, p.value)
+						found = append(found, p.value())
 					}
 				}
 				if seen[n] {

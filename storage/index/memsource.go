@@ -61,7 +61,7 @@ func (m *Mem) value(id uint32, name string) string {
 	}
 	for n := range pairNumbers(m.mu.sets.get(id)) {
 		if p := m.mu.pairs.at(n); p.name == number {
-			return p.value
+			return p.value()
 		}
 	}
 	return ""
@@ -93,7 +93,7 @@ func (m *Mem) values(name string) []string {
 	owner := m.mu.names[number]
 	var fresh []string
 	for _, n := range owner.pairs[len(owner.ordered):] {
-		fresh = append(fresh, m.mu.pairs.at(n).value)
+		fresh = append(fresh, m.mu.pairs.at(n).value())
 	}
 	m.mu.RUnlock()
 	if len(fresh) == 0 {

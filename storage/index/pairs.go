@@ -6,10 +6,27 @@ import (
 
 // pair is a label, a name with a value, and its series.
 type pair struct {
-	value string
-	name  uint32
-	hash  uint32
+	encoded string // as in series.Labels, so that selecting a series takes one copy for each label
+	name    uint32
+	hash    uint32
 	postings
+}
+
+// value returns the label's value.
+func (p *pair) value() string {
+	nameLength, rest := cutLength(p.encoded)
+	_, value := cutLength(rest[nameLength:])
+	return value
+}
+
+// cutLength returns the uvarint that s begins with, and the rest.
+func cutLength(s string) (length int, rest string) {
+	for i := 0; ; i++ {
+		length |= int(s[i]&0x7f) << (7 * i)
+		if s[i] < 0x80 {
+			return length, s[i+1:]
+		}
+	}
 }
 
 const pairPage = 512
@@ -42,7 +59,7 @@ func (ps *pairs) find(name uint32, value []byte, hash uint32) (uint32, bool) {
 	mask := uint32(len(ps.table) - 1)
 	for i := hash & mask; ps.table[i] != 0; i = (i + 1) & mask {
 		n := ps.table[i] - 1
-		if p := ps.at(n); p.hash == hash && p.name == name && p.value == string(value) {
+		if p := ps.at(n); p.hash == hash && p.name == name && p.value() == string(value) {
 			return n, true
 		}
 	}
@@ -50,7 +67,7 @@ func (ps *pairs) find(name uint32, value []byte, hash uint32) (uint32, bool) {
 }
 
 // insert numbers a new label.
-func (ps *pairs) insert(name uint32, value []byte, hash uint32) uint32 {
+func (ps *pairs) insert(p pair) uint32 {
 	if 4*(ps.live+1) > 3*len(ps.table) {
 		ps.grow()
 	}
@@ -64,7 +81,7 @@ func (ps *pairs) insert(name uint32, value []byte, hash uint32) uint32 {
 			ps.pages = append(ps.pages, make([]pair, pairPage))
 		}
 	}
-	*ps.at(n) = pair{value: string(value), name: name, hash: hash}
+	*ps.at(n) = p
 	ps.live++
 	ps.put(n)
 	return n

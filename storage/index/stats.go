@@ -40,12 +40,12 @@ func (m *Mem) Stats(limit int) Stats {
 		for _, number := range n.pairs {
 			p := m.mu.pairs.at(number)
 			count := uint64(p.len())
-			size += count * uint64(len(p.value))
+			size += count * uint64(len(p.value()))
 			if n.text == model.MetricNameLabel {
-				metrics.offer(count, p.value)
+				metrics.offer(count, p.value())
 			}
 			if pairs.wants(count) {
-				pairs.offer(count, n.text+"="+p.value)
+				pairs.offer(count, n.text+"="+p.value())
 			}
 		}
 		values.offer(uint64(len(n.pairs)), n.text)
