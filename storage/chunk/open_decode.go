@@ -83,12 +83,13 @@ func (d *openDecoder) add(after int64) {
 
 // repeat adds samples that came a step after the one before, with its value.
 func (d *openDecoder) repeat(n int) {
-	v := math.Float64frombits(d.last)
-	for i := range n {
-		d.t += int64(d.step)
-		d.ts[i], d.vs[i] = d.t, v
+	t, step, v := d.t, int64(d.step), math.Float64frombits(d.last)
+	ts, vs := d.ts[:n], d.vs[:n]
+	for i := range ts {
+		t += step
+		ts[i], vs[i] = t, v
 	}
-	d.ts, d.vs = d.ts[n:], d.vs[n:]
+	d.t, d.ts, d.vs = t, d.ts[n:], d.vs[n:]
 }
 
 // value reads a value whose timestamp was read.

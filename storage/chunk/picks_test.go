@@ -114,3 +114,20 @@ func BenchmarkValues(b *testing.B) {
 		}
 	}
 }
+
+func TestPickingAllocatesNothing(t *testing.T) {
+	const samples = 200
+	vs := make([]float64, samples)
+	r := rand.New(rand.NewPCG(1, 1))
+	for i := 1; i < samples; i++ {
+		vs[i] = vs[i-1] + float64(r.IntN(16))
+	}
+	c, _ := EncodeFloats(nil, everyFifteen(samples), vs)
+	picks := make(Picks, samples/64+2)
+	picks.Set(samples - 1)
+
+	var err error
+	allocations := testing.AllocsPerRun(10, func() { _, err = Values(vs, c, picks, 0) })
+	require.NoError(t, err)
+	require.Zero(t, allocations)
+}

@@ -21,7 +21,7 @@ const (
 )
 
 // cutStarts splits what follows the timestamps of a chunk into its start timestamps, nil if there are none, and the rest.
-func (c Chunk) cutStarts(b []byte) (base uint64, starts, rest []byte, err error) {
+func (c *Chunk) cutStarts(b []byte) (base uint64, starts, rest []byte, err error) {
 	if len(b) == 0 || (c.Enc != Decimal || b[0] != decimalStarts) && (c.Enc != Windows || b[0] != windowsStarts) {
 		return 0, nil, b, nil
 	}

@@ -73,7 +73,7 @@ func (r *columnReader) sumPacked(c counted, width uint8) bool {
 	if len(b) < size {
 		return false
 	}
-	r.b = b[size:]
+	r.b = r.b[size:] // Assigning from b would move the array below to the heap.
 	if len(r.b) < 8 {
 		var end [blockLen + 8]byte
 		copy(end[:], b)

@@ -122,7 +122,7 @@ func (c Chunk) Regular() (distance int64, ok bool) {
 }
 
 // formAt returns the position of the byte with the form of the times.
-func (c Chunk) formAt() int {
+func (c *Chunk) formAt() int {
 	switch c.Enc {
 	case Decimal, Windows:
 		return 0
@@ -148,7 +148,7 @@ func (c Chunk) AppendTimes(dst []byte) ([]byte, error) {
 }
 
 // split is splitTimes, but skips the start timestamps.
-func (c Chunk) split() (form uint8, packed, rest []byte, err error) {
+func (c *Chunk) split() (form uint8, packed, rest []byte, err error) {
 	if form, packed, rest, err = c.splitTimes(); err == nil {
 		_, _, rest, err = c.cutStarts(rest)
 	}
@@ -156,11 +156,11 @@ func (c Chunk) split() (form uint8, packed, rest []byte, err error) {
 }
 
 // splitTimes returns the chunk's timestamps with their form, and the rest of the data.
-func (c Chunk) splitTimes() (form uint8, packed, rest []byte, err error) {
-	if !c.HasTimes() {
+func (c *Chunk) splitTimes() (form uint8, packed, rest []byte, err error) {
+	at := c.formAt()
+	if at >= len(c.Data) {
 		return 0, nil, nil, corruptf("%d samples in %d bytes", c.Samples, len(c.Data))
 	}
-	at := c.formAt()
 	form, rest = c.Data[at]&15, c.Data[at+1:]
 	switch form {
 	case formFlat:
@@ -250,7 +250,7 @@ func regularTimes(ts []int64, packed []byte, t, span int64) error {
 }
 
 // appendTimes appends the timestamps of the chunk to dst, and returns the rest of its data.
-func (c Chunk) appendTimes(dst []int64) ([]int64, []byte, error) {
+func (c *Chunk) appendTimes(dst []int64) ([]int64, []byte, error) {
 	form, packed, rest, err := c.split()
 	switch {
 	case err != nil:

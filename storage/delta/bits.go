@@ -75,8 +75,10 @@ func (r *Reader) Over() bool { return r.at > r.end }
 func (r *Reader) Rest() int { return int(r.end) - int(r.at) }
 
 // peek returns at least the next 57 bits.
-func (r *Reader) peek() uint64 {
-	return binary.LittleEndian.Uint64(r.bytes[r.at>>3:]) >> (r.at & 7)
+func (r *Reader) peek() uint64 { return peekAt(r.bytes, r.at) }
+
+func peekAt(bytes []byte, at uint) uint64 {
+	return binary.LittleEndian.Uint64(bytes[at>>3:at>>3+8:at>>3+8]) >> (at & 7)
 }
 
 // Bits reads n bits.

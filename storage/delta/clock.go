@@ -34,32 +34,32 @@ func (m Mode) TakeDriftingRun(r *Reader, c *Clock, last uint64, ts []int64, vs [
 	scale, shift := m.Scale(), m.shift()&63
 	units := m.origin(last) >> shift
 	t, step, drift := c.T, c.Step, c.Drift
-	in := *r
+	bytes, at := r.bytes, r.at
 	vs = vs[:len(ts)]
 
 	for ; n < len(ts) && drift > 0; n++ {
-		x := in.peek()
-		q, k := uint(bits.TrailingZeros64(x)), uint(drift/4)
+		x := peekAt(bytes, at)
+		q, k := uint(bits.TrailingZeros64(x)), uint(drift/4)&63
 		if q >= RestZeros {
 			break
 		}
 		x >>= (q + 1) & 63
 		zigzag := uint64(q)<<k | x&(1<<k-1)
-		in.at += q + 1 + k
+		at += q + 1 + k
 
 		changed := true
 		if !m.Busy() {
 			changed = x>>k&1 != 0
-			in.at++
+			at++
 		}
 		if changed {
-			x = in.peek()
+			x = peekAt(bytes, at)
 			q, k = uint(bits.TrailingZeros64(x)), width(m.mean())&63
 			if q >= maxZeros || k > 57-maxZeros || m.mean() < leastMean {
 				break
 			}
 			u := uint64(q)<<k | x>>((q+1)&63)&(1<<k-1)
-			in.at += q + 1 + k
+			at += q + 1 + k
 			units += m.unfold(u)
 			now := math.Float64bits(scale.Value(units << shift))
 			m, last = m.rated(last, now).after(u), now
@@ -72,7 +72,7 @@ func (m Mode) TakeDriftingRun(r *Reader, c *Clock, last uint64, ts []int64, vs [
 		t += int64(step) + rest
 		step, drift = AfterRest(step, drift, zigzag, rest)
 		ts[n], vs[n] = t, math.Float64frombits(last)
-		r.at = in.at
+		r.at = at
 	}
 	*c = Clock{T: t, Step: step, Drift: drift}
 	return n, last, m

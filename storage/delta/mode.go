@@ -68,10 +68,13 @@ func width(mean int) uint { return uint(min(mean>>4, maxWidth)) }
 
 // after returns the mode after a difference.
 func (m Mode) after(u uint64) Mode {
-	mean := m.mean()
-	mean = max(mean+(16*bits.Len64(u)-mean)>>3, leastMean)
-	return m&^(meanMax<<meanAt|1<<oddAt) | Mode(mean)<<meanAt
+	return m.withMean(meanAfter(m.mean(), u)) &^ (1 << oddAt)
 }
+
+func (m Mode) withMean(mean int) Mode { return m&^(meanMax<<meanAt) | Mode(mean)<<meanAt }
+
+// meanAfter returns the mean length after a difference.
+func meanAfter(mean int, u uint64) int { return max(mean+(16*bits.Len64(u)-mean)>>3, leastMean) }
 
 // begun returns the mode after an escape: after the first value, or the first difference in a unit.
 func (m Mode) begun(u uint64, first bool) Mode {

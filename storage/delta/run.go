@@ -12,37 +12,42 @@ func (m Mode) TakeRun(r *Reader, last uint64, vs []float64) (n int, _ uint64, ne
 	if m.mean() < leastMean {
 		return 0, last, m
 	}
-	scale, shift := m.Scale(), m.shift()
+	scale, shift := m.Scale(), m.shift()&63
 	units := m.origin(last) >> shift // Later they are known, since Put writes exact ones only.
-	for n < len(vs) && !m.Quiet() {
-		from, x := r.at, r.peek()
+
+	// Each value must wait for the position and the mean after the one before, so these stay in registers.
+	bytes, at, mean := r.bytes, r.at, m.mean()
+	for ; n < len(vs) && !m.Quiet(); n++ {
+		x, flagBits := peekAt(bytes, at), uint(0)
 		if !m.Busy() {
-			r.at++
 			if x&1 == 0 {
+				at++
 				m = m.Same()
 				vs[n] = math.Float64frombits(last)
-				n++
 				continue
 			}
-			x >>= 1
+			x, flagBits = x>>1, 1
 		}
-		q, k := uint(bits.TrailingZeros64(x)), width(m.mean())&63
+
+		q, k := uint(bits.TrailingZeros64(x)), width(mean)&63
 		if q >= maxZeros {
-			r.at = from
 			break
 		}
-		if r.at += q + 1; k > 56-maxZeros {
+		at += flagBits + q + 1
+		x >>= (q + 1) & 63
+		if k > 56-maxZeros {
+			r.at = at
 			x = r.Bits(k)
-		} else {
-			x = x >> ((q + 1) & 63) & (1<<k - 1)
-			r.at += k
 		}
-		u := uint64(q)<<k | x
+		at += k
+
+		u := uint64(q)<<k | x&(1<<k-1)
+		mean = meanAfter(mean, u)
 		units += m.unfold(u)
 		vs[n] = scale.Value(units << shift)
 		now := math.Float64bits(vs[n])
-		m, last = m.rated(last, now).after(u), now
-		n++
+		m, last = m.rated(last, now)&^(1<<oddAt), now
 	}
-	return n, last, m
+	r.at = at
+	return n, last, m.withMean(mean)
 }
