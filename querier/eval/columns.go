@@ -38,6 +38,10 @@ type rhythm struct {
 func (r *rhythm) see(c *chunk.Chunk) {
 	distance, ok := c.Regular()
 	ok = ok && c.Enc != chunk.Windows // Only some of their samples are read.
+	if c.Enc == chunk.Raw && r.distance != 0 {
+		// The head's chunks do not record it. It is assumed if their ends fit, and checked in openRaw.
+		distance, ok = r.distance, c.MaxT-c.MinT == r.distance*int64(c.Samples-1)
+	}
 	if r.broken = r.broken || !ok || r.distance != 0 && (distance != r.distance || c.MinT-r.end != distance); r.broken {
 		distance = 0
 	}
@@ -172,11 +176,34 @@ func (c *columns) open(ch *chunk.Chunk, w *want) (err error) {
 		}
 	case chunk.Windows:
 		c.times, c.values, err = chunk.AppendLatest(c.times, c.values, *ch, w.ends)
+	case chunk.Raw:
+		err = c.openRaw(ch)
 	default:
 		c.times, c.values, err = chunk.Decode(c.times, c.values, *ch)
 	}
 	s.to = len(c.values)
 	c.spans = append(c.spans, s)
+	return err
+}
+
+// openRaw reads a chunk of the head. If one of its timestamps is off the rhythm, the series no longer has one.
+func (c *columns) openRaw(ch *chunk.Chunk) (err error) {
+	from := len(c.values)
+	c.times, c.values, err = chunk.Decode(c.times, c.values, *ch)
+	if err != nil || c.rhythm.distance == 0 {
+		return err
+	}
+
+	isRegular := len(c.times) == 1 || evenDistance(c.times) == c.rhythm.distance
+	c.times = c.times[:0]
+	if isRegular {
+		return nil
+	}
+
+	c.values = c.values[:from]
+	c.spell()
+	c.rhythm = rhythm{}
+	c.times, c.values, err = chunk.Decode(c.times, c.values, *ch)
 	return err
 }
 

@@ -65,6 +65,8 @@ type inputs struct {
 	relabeler relabeler
 	arena     labelArena
 	scratch   series.Labels
+
+	prefetched byte // keeps the compiler from dropping the reads of prefetch
 }
 
 // inputBytes is the memory of an input, in addition to the selection's, and groupBytes that of a group.

@@ -29,15 +29,12 @@ func labelAt(ls series.Labels, at int) (name []byte, next int) {
 
 // fieldAt returns the bounds of the name or value whose length is at an offset.
 func fieldAt(ls series.Labels, at int) (from, to int) {
-	length := 0
-	for shift := 0; ; shift += 7 {
-		b := ls[at]
+	length := int(ls[at] & 0x7f)
+	for shift := uint(7); ls[at] >= 0x80; shift += 7 {
 		at++
-		length |= int(b&0x7f) << shift
-		if b < 0x80 {
-			return at, at + length
-		}
+		length |= int(ls[at]&0x7f) << shift
 	}
+	return at + 1, at + 1 + length
 }
 
 // labelFilter keeps some labels of a series, as by and on do, or drops some, as without and ignoring do.
@@ -99,7 +96,10 @@ func (f *labelFilter) appendTo(dst, ls series.Labels) series.Labels {
 	// Adjacent labels that pass are copied together. They begin at from.
 	from, at := 0, 0
 	for at < len(ls) {
-		name, next := labelAt(ls, at)
+		// This is labelAt, which is too large to be inlined.
+		nameFrom, nameTo := fieldAt(ls, at)
+		_, next := fieldAt(ls, nameTo)
+		name := ls[nameFrom:nameTo]
 		if len(name) > 0 && name[0] > f.initial {
 			break
 		}

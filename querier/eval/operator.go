@@ -64,8 +64,8 @@ func (*computingCursor) close(*piece) {}
 
 // present returns how many steps have a value.
 func present(values []float64) int32 {
-	n := int32(0)
-	for _, v := range values {
+	n := int32(firstStale(values)) // Most series have all their values.
+	for _, v := range values[n:] {
 		if !partial.IsAbsent(v) {
 			n++
 		}

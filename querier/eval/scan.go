@@ -52,6 +52,7 @@ func (x *scan) open(r *run) (func() cursor, error) {
 	lacksWindows := r.expr.mode.onlyDownsampled
 	for r.set.Next() {
 		s := r.set.At()
+		r.prefetched += prefetch(&s)
 		if err := r.params.Hold(s); err != nil {
 			return nil, err
 		}
@@ -72,6 +73,21 @@ func (x *scan) open(r *run) (func() cursor, error) {
 	}
 	r.annotate = func(to *annotations.Annotations) { x.annotate(r, to) }
 	return func() cursor { return newScanCursor(r, x, want) }, nil
+}
+
+// prefetch reads a few bytes of a series' labels and chunks, and returns their sum. Series come by fingerprint, which is not
+// their order in memory. Here the CPU waits for all cache lines at once, whereas parsing would miss them one by one.
+func prefetch(s *chunk.Series) (sum byte) {
+	const cacheLine = 64
+	for i := 0; i < len(s.Labels); i += cacheLine {
+		sum += s.Labels[i]
+	}
+	for i := range s.Chunks {
+		if data := s.Chunks[i].Data; len(data) > 0 {
+			sum += data[0] + data[len(data)-1]
+		}
+	}
+	return sum
 }
 
 // add finds out from the chunks of a series how it must be read, and adds it to the run.

@@ -8,9 +8,13 @@ import (
 )
 
 func (w *work) last(out []float64) {
+	values, lo := w.values, w.lo[:len(w.hi)]
+	out = out[:len(lo)]
 	for i, hi := range w.hi {
-		if out[i] = partial.Absent; hi > w.lo[i] {
-			out[i] = w.values[hi-1] // A stale marker is Absent by itself.
+		if hi > lo[i] {
+			out[i] = values[hi-1] // A stale marker is Absent by itself.
+		} else {
+			out[i] = partial.Absent
 		}
 	}
 }

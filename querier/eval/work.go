@@ -109,13 +109,16 @@ func (w *work) measure(from, to int) {
 	if from > 0 {
 		before = w.hi[from-1]
 	}
-	for i := from; i < to; i++ {
-		lo, hi := w.lo[i], w.hi[i]
-		w.seen += int64(hi - lo)
-		w.fresh += int64(hi - max(lo, before))
-		w.widest = max(w.widest, hi-lo)
+	seen, fresh, widest := w.seen, w.fresh, w.widest
+	los := w.lo[from:to]
+	for i, hi := range w.hi[from:to] {
+		lo := los[i]
+		seen += int64(hi - lo)
+		fresh += int64(hi - max(lo, before))
+		widest = max(widest, hi-lo)
 		before = hi
 	}
+	w.seen, w.fresh, w.widest = seen, fresh, widest
 }
 
 func (w *work) placeEach() {
@@ -136,9 +139,9 @@ func (w *work) placeBorders(counts []int32, before int64) {
 		return
 	}
 	n, _ := slices.BinarySearch(w.times, w.ends[0]-before)
-	stride := 0
-	for i := range counts {
-		next := upTo(w.times, n, stride, w.ends[i]-before)
+	times, stride := w.times, 0
+	for i, end := range w.ends[:len(counts)] {
+		next := upTo(times, n, stride, end-before)
 		n, stride = next, next-n
 		counts[i] = int32(n)
 	}
@@ -220,9 +223,10 @@ func (w *work) spread(lo, hi, stride int64) {
 	}
 	clamp(0, from)
 	los, his := w.lo[from:to], w.hi[from:to]
+	first, width := int32(lo+from*stride), int32(hi-lo)
 	for i := range los {
-		los[i] = int32(lo + (from+int64(i))*stride)
-		his[i] = int32(hi + (from+int64(i))*stride)
+		los[i], his[i] = first, first+width
+		first += int32(stride)
 	}
 	clamp(to, steps)
 }
