@@ -79,12 +79,12 @@ func (f *Filler) outline(chunks []chunk.Chunk) (o outline, err error) {
 	f.times, f.adjacent = f.times[:0], f.adjacent[:0]
 	mint, maxt := o.thinned[0].MinT-f.Range, o.thinned[len(o.thinned)-1].MaxT+f.Range
 	end := int64(math.MinInt64) // of the window of the previous timestamp, if that is of a Thinned chunk
-	for _, c := range chunks {
+	for at, c := range chunks {
 		if c.Enc != chunk.Thinned && (f.Need != Ends || c.MaxT < mint || c.MinT > maxt) {
 			continue
 		}
 		from := len(f.times)
-		if c.Downsampled() {
+		if c.Downsampled() || !f.isNextToBorder(chunks, at) {
 			f.times, err = chunk.AllTimestamps(f.times, c)
 		} else {
 			f.times, err = appendValueTimes(f.times, c)
@@ -122,6 +122,20 @@ func (f *Filler) outline(chunks []chunk.Chunk) (o outline, err error) {
 	}
 	o.gaps = slices.DeleteFunc(o.gaps, func(g gap) bool { return g.to <= g.from || o.regular && g.intervals == 1 })
 	return o, nil
+}
+
+// isNextToBorder reports whether a chunk may have the first or last sample of a range. Only there do stale markers matter, and
+// finding them takes decoding all histograms.
+func (f *Filler) isNextToBorder(chunks []chunk.Chunk, at int) bool {
+	if at == 0 || at == len(chunks)-1 {
+		return true
+	}
+
+	// A neighbour may consist of a stale marker, so its time counts too.
+	mint, maxt := chunks[at-1].MinT, max(chunks[at].MaxT, chunks[at+1].MaxT)
+	hasEnd := f.stepFrom(mint) <= min(maxt, f.End)
+	hasBeginning := f.stepFrom(mint+f.Range) <= min(maxt+f.Range, f.End)
+	return hasEnd || hasBeginning
 }
 
 // appendValueTimes appends the timestamps of a raw chunk, except those of stale markers, which count as missed scrapes in a range.
