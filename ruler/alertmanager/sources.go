@@ -10,7 +10,10 @@ import (
 	"slices"
 	"unicode/utf8"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
 	"github.com/barograph-db/barograph/cluster/durable"
+	"github.com/barograph-db/barograph/storage/diskfull"
 	"github.com/barograph-db/barograph/storage/textfile"
 )
 
@@ -124,7 +127,10 @@ func (s *sources) save(path string) error {
 	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return err
 	}
-	return os.Rename(f.Name(), path)
+	if err := os.Rename(f.Name(), path); err != nil {
+		return err
+	}
+	return diskfull.SyncDir(vfs.Default, filepath.Dir(path))
 }
 
 // loadSaved loads the last valid configuration.
