@@ -43,7 +43,8 @@ func restoreCommand(app *kingpin.Application) command {
 	clause := app.Command("restore", "Restore a backup into a running node or cluster. A restore only adds data, so it is safe to repeat.")
 	c := &restorer{}
 	c.source.register(clause, "By default, the target's own backups are only used if there are no others. It is required if the target has "+
-		"taken over from the other cluster, and with --as-of if several clusters have a backup from before that time.")
+		"taken over from the other cluster, if the other backups are those of a drill, "+
+		"and with --as-of if several clusters have a backup from before that time.")
 	c.target.register(clause)
 	c.source.registerAsOf(clause)
 	clause.Flag("start", "Restore only the samples from this time on.").PlaceHolder("TIME").StringVar(&c.start)
