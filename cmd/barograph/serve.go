@@ -70,15 +70,15 @@ func serve(cfg node.Config) error {
 		cfg.Logger.Warn("Could not read the cgroup's memory limit", "err", err)
 	}
 	for {
-		if err := serveOnce(ctx, cfg, hup); !errors.Is(err, node.ErrRestart) || ctx.Err() != nil {
+		if err := serveOnce(ctx, &cfg, hup); !errors.Is(err, node.ErrRestart) || ctx.Err() != nil {
 			return err
 		}
 	}
 }
 
-// serveOnce runs a node until ctx ends, or until it has to be started again.
-func serveOnce(ctx context.Context, cfg node.Config, hup <-chan os.Signal) error {
-	n, err := node.New(cfg)
+// serveOnce runs a node until ctx ends, or until it has to be started again. It then prepares cfg for the next one.
+func serveOnce(ctx context.Context, cfg *node.Config, hup <-chan os.Signal) error {
+	n, err := node.New(*cfg)
 	if err != nil {
 		return err
 	}
@@ -102,5 +102,6 @@ func serveOnce(ctx context.Context, cfg node.Config, hup <-chan os.Signal) error
 	err = n.Run(ctx)
 	close(done)
 	wg.Wait()
+	cfg.Inherit(n)
 	return err
 }

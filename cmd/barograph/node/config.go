@@ -26,6 +26,9 @@ type Config struct {
 	// LogLevel is changed by runtime.log_level of the configuration file. If it is nil, that key has no effect.
 	LogLevel *promslog.Level
 
+	// inherited is the configuration that was in force before ErrRestart, or nil.
+	inherited *config.File
+
 	// The remaining fields are set only by tests and simulations.
 	disk    vfs.FS
 	segment int64            // bytes of a WAL segment; 0 is the default of the storage

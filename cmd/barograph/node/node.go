@@ -144,6 +144,11 @@ func newNode(cfg Config, all registry) (*Node, error) {
 	n.retention = general.New(general.Options{FS: n.disk, Dir: cfg.Storage.Path, Cluster: cfg.Cluster.Name, Clock: clock, Logger: n.logger})
 	n.scopes = access.LoadScopes(n.disk, cfg.Storage.Path)
 	file, alerting, err := n.loadFile()
+	loadErr := err
+	if loadErr != nil && cfg.inherited != nil {
+		file = cfg.inherited
+		alerting, err = notifier.Prepare(file.Alertmanagers(), file.ExternalLabels())
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -199,6 +204,9 @@ func newNode(cfg Config, all registry) (*Node, error) {
 	n.openAccess(file)
 	alerting()
 	n.apply(file)
+	if loadErr != nil {
+		n.reportReloadFailure(loadErr, automatic)
+	}
 	if n.locked {
 		n.handler.Store(newMux(lockedRoutes()))
 	} else {

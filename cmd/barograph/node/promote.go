@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net/http"
 	"time"
 
@@ -19,6 +18,10 @@ import (
 // and has been promoted, or the other way round. Nearly all parts of a node depend on that. It is also returned by a node that
 // was waiting for its configuration file, or has learned that it needs another retention.
 var ErrRestart = errors.New("the node has to be started again")
+
+// Inherit prepares c for the successor of a node that has ended with ErrRestart. If the configuration files have become invalid,
+// the successor keeps the configuration of that node, as after a failed reload.
+func (c *Config) Inherit(ended *Node) { c.inherited = ended.file.Load() }
 
 const (
 	roleFile = "role.json"
@@ -73,7 +76,7 @@ func (n *Node) watchRole(ctx context.Context) error {
 }
 
 // checkRestart returns an error if a standby would not come back from its promotion as intended. It restarts with the files on its
-// disk, while the loaded ones decide whether the promotion is a drill.
+// disk if they are valid, while the loaded ones decide whether the promotion is a drill.
 func (n *Node) checkRestart() error {
 	if !n.duties.Mirrors {
 		return nil
@@ -82,10 +85,7 @@ func (n *Node) checkRestart() error {
 	defer n.reload.Unlock()
 
 	file, _, err := n.loadFile()
-	if err != nil {
-		return fmt.Errorf("this node could not restart as a primary, because its configuration is invalid: %w", err)
-	}
-	if file.Barograph.Notifications.Off() != n.file.Load().Barograph.Notifications.Off() {
+	if err == nil && file.Barograph.Notifications.Off() != n.file.Load().Barograph.Notifications.Off() {
 		return errors.New("barograph.notifications.enabled, which decides between a drill and a switch, has changed in the file; reload this site first")
 	}
 	return nil

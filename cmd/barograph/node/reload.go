@@ -99,11 +99,7 @@ func (n *Node) reloadConfig(kind reloadKind) (changed []string, err error) {
 	// Certificates expire, so their renewal must not wait until somebody corrects another file.
 	err = errors.Join(err, n.reloadTrust())
 	if err != nil {
-		n.metrics.reloadSuccessful.Set(0)
-		n.monitor.SetReloadError(err)
-		if kind != retried {
-			n.logger.Error("Could not reload the configuration; the previous one stays in force", "err", err)
-		}
+		n.reportReloadFailure(err, kind)
 		return nil, fmt.Errorf("reload configuration: %w", err)
 	}
 	if fixed := config.RestartRequired(n.file.Load(), f); len(fixed) > 0 {
@@ -114,6 +110,14 @@ func (n *Node) reloadConfig(kind reloadKind) (changed []string, err error) {
 	n.apply(f)
 	n.logger.Info("Loaded the configuration", "file", n.cfg.ConfigFile)
 	return changed, nil
+}
+
+func (n *Node) reportReloadFailure(err error, kind reloadKind) {
+	n.metrics.reloadSuccessful.Set(0)
+	n.monitor.SetReloadError(err)
+	if kind != retried {
+		n.logger.Error("Could not reload the configuration; the previous one stays in force", "err", err)
+	}
 }
 
 // apply applies a validated file.
