@@ -98,6 +98,9 @@ func (v *vectorizer) each(replace func(x *eval.Expr, at parser.Expr, p eval.Para
 		if p.Grid.Steps == 0 { // promql evaluates nothing in a subquery without steps.
 			return nil, nil
 		}
+		if nesting.ShiftsAt(grid) {
+			return nil, nil
+		}
 		p.Points = at == v.root
 		return replace(x, at, p, nesting)
 	})

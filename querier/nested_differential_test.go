@@ -107,3 +107,16 @@ func (d *differential) seriesScalar() string {
 func (d *differential) subqueryRange() string {
 	return d.pick("[5m:1m]", "[3m:17s]", "[10m:]", "[1m:2m]") + d.pick("", "", "", " offset 1m", " offset -13s", " @ 1500")
 }
+
+// Prometheus adds the offset of a subquery to the @ modifiers in it, but only if the subquery begins at the query's first step.
+func TestAtModifierInSubqueryWithOffset(t *testing.T) {
+	d := newDifferential(t, 8254654451087647973, false)
+	for _, expr := range []string{
+		"absent_over_time((avg(rate(custom[5m] @ start())) unless on () hour() == 1)[1m:2m] offset -13s)",
+		"max_over_time((sum(count_over_time(custom[30m] @ 600)) + time())[1m:2m] offset -40s)",
+	} {
+		for _, start := range []int64{345, 360} {
+			d.compareWith(d.rangeQuery(expr, querier.Window{Start: time.Unix(start, 0), End: time.Unix(900, 0), Step: 45 * time.Second}), false)
+		}
+	}
+}

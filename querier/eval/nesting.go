@@ -37,6 +37,27 @@ func (n Nesting) Params(p Params) Params {
 	return p
 }
 
+// ShiftsAt reports whether Prometheus' engine may move the times of the part's @ modifiers. It adjusts them for a subquery only if
+// that begins at another time than the expression around it. Otherwise they are off by the subquery's offset.
+func (n Nesting) ShiftsAt(query Grid) bool {
+	if !n.once() { // Other parts have no such modifiers.
+		return false
+	}
+
+	outer := query
+	for _, level := range n.levels {
+		if level == nil {
+			continue
+		}
+		inner := level.innerGrid(outer)
+		if level.shift != 0 && inner.Start == outer.Start {
+			return true
+		}
+		outer = inner
+	}
+	return false
+}
+
 // Uncounted returns what the statistics of Prometheus' engine lack if it reads the part's result as a selector: the samples behind
 // the result, less its own values. Those of a subquery's step count once for each window that has the step.
 func (n Nesting) Uncounted(query Grid, res *Result) (samples, reads int64) {
