@@ -28,7 +28,8 @@ func TestSwitchWithInvalidFiles(t *testing.T) {
 	}
 
 	switchTo := func(primary, standby *switchSite, metric string) {
-		primary.run(0, "cluster", "promote")
+		require.Contains(t, primary.run(1, "cluster", "promote"), "its configuration is invalid")
+		primary.run(0, "cluster", "promote", "--force")
 		write(t, primary.addr, metric+" 1\n")
 		standby.await(metric)
 		standby.awaitPoll()

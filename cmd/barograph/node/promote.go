@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"time"
 
@@ -77,7 +78,7 @@ func (n *Node) watchRole(ctx context.Context) error {
 
 // checkRestart returns an error if a standby would not come back from its promotion as intended. It restarts with the files on its
 // disk if they are valid, while the loaded ones decide whether the promotion is a drill.
-func (n *Node) checkRestart() error {
+func (n *Node) checkRestart(force bool) error {
 	if !n.duties.Mirrors {
 		return nil
 	}
@@ -85,6 +86,9 @@ func (n *Node) checkRestart() error {
 	defer n.reload.Unlock()
 
 	file, _, err := n.loadFile()
+	if err != nil && !force { // The invalid edit may have been meant to make this a drill.
+		return fmt.Errorf("this node would ignore the changes in its files, because its configuration is invalid; correct it, or add --force: %w", err)
+	}
 	if err == nil && file.Barograph.Notifications.Off() != n.file.Load().Barograph.Notifications.Off() {
 		return errors.New("barograph.notifications.enabled, which decides between a drill and a switch, has changed in the file; reload this site first")
 	}
@@ -110,10 +114,11 @@ func (s *stack) roleRoutes(shutdown context.Context) []route {
 	}
 
 	promote := change(func(ctx context.Context, r *http.Request) error {
-		if err := s.checkRestart(); err != nil {
+		force := r.FormValue("force") == "true"
+		if err := s.checkRestart(force); err != nil {
 			return cluster.Refusal(err)
 		}
-		err := own.Promote(ctx, site.PromoteOptions{Force: r.FormValue("force") == "true", Now: r.FormValue("now") == "true"})
+		err := own.Promote(ctx, site.PromoteOptions{Force: force, Now: r.FormValue("now") == "true"})
 		if err != nil || r.FormValue("wait") == "false" {
 			return err
 		}

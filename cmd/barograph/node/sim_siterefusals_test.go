@@ -100,12 +100,15 @@ func TestPromotionWithAnEditedFile(t *testing.T) {
 		require.NoError(t, err)
 		drill := strings.Replace(string(loaded), "notifications: {enabled: true}", "notifications: {enabled: false}", 1)
 
-		const want = "reload this site first"
-		require.NoError(t, os.WriteFile(standby.cfg.ConfigFile, []byte(drill), 0o600))
-		require.ErrorContains(t, standby.request(http.MethodPost, promotePath, "", nil), want)
-		findings := standby.running().node.site.Load().Check(t.Context()).Findings
-		require.Contains(t, strings.Join(findings, " "), want)
-
+		for want, text := range map[string]string{
+			"its configuration is invalid": string(loaded) + "barograph: {}\n",
+			"reload this site first":       drill,
+		} {
+			require.NoError(t, os.WriteFile(standby.cfg.ConfigFile, []byte(text), 0o600))
+			require.ErrorContains(t, standby.request(http.MethodPost, promotePath, "", nil), want)
+			findings := standby.running().node.site.Load().Check(t.Context()).Findings
+			require.Contains(t, strings.Join(findings, " "), want)
+		}
 		time.Sleep(time.Minute)
 		require.Equal(t, []string{primary.name}, names(primaries(m.nodes)))
 

@@ -150,7 +150,7 @@ func (s *stack) checkAsPrimary(ctx context.Context) (findings []string) {
 	if !s.cfg.Web.EnableAdminAPI {
 		findings = append(findings, "This node lacks --web.enable-admin-api, so it would refuse the promotion.")
 	}
-	if err := s.checkRestart(); err != nil {
+	if err := s.checkRestart(false); err != nil {
 		findings = append(findings, "A promotion would be refused: "+err.Error()+".")
 	}
 	for _, address := range s.notifier.Check(ctx) {
