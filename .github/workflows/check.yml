@@ -1,4 +1,4 @@
-# The static checks and the main tests. `.ci/run` adds the long tests, which need Debian 12 and other programs.
+# The static checks and the main tests. `.ci/run` adds further tests, which need Debian 12.
 name: Check
 
 on:
@@ -26,7 +26,8 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version-file: go.mod
+          go-version: '1.26'
+          check-latest: true
           cache-dependency-path: |
             **/go.sum
             .ci/tools/go.sum

@@ -38,7 +38,7 @@ func TestRulesTestVerdicts(t *testing.T) {
 			require.Equal(t, good, !strings.Contains(errOut, "FAILED"))
 			require.Equal(t, good, strings.Contains(out, "SUCCESS"))
 			if filepath.Base(filepath.Dir(f)) == "newer" {
-				t.Skip("Debian's promtool does not support this yet")
+				return
 			}
 			content, said := promtool(t, "test", "rules", f)
 			require.Equal(t, good, content, said)

@@ -1,19 +1,22 @@
-// Runtests runs the tests of the repository and reports progress. `make test`, `make test-long` and `make stress` use it.
+// Runtests runs a tier of the repository's tests and reports progress. The Makefile and the scripts in .ci use it, and
+// docs/internals/testing.md describes the tiers.
 //
-//	go run ./cmd/runtests [-short] [-long] [-checked pattern] [-count n] [-shuffle on] [-timeout d] [packages]
+//	go run ./cmd/runtests [-short] [-ci] [-long] [-checked pattern] [-count n] [-shuffle on] [-changed commit | packages]
+//	go run ./cmd/runtests -full | -status
 //
-// The short suite (see shortSuite) is built like the binary, so it needs only Go and reuses the packages that `make build` has
-// compiled.
+// The short suite (see shortSuite) and most tests of CI (see ciTests) are built like the binary, so they reuse the packages that
+// `make build` has compiled.
 //
 // The long suite has two passes, both with Pebble's invariants. The first runs every test under the race detector, unless it opts
 // out by calling testenv.NoRace or by being in a file with the build constraint !race. The second runs those of the other tests
 // that are not in the short suite. Among them are the tests of nested modules, which drive separate processes or compare pure
-// functions with other libraries, and are included if no packages are named. Together the suites run every test, and none twice
-// with the race detector or twice without.
+// functions with other libraries.
 //
-// Each package of each pass is one go command, as is each of separateTests. They share a queue, longest first, so that the
-// passes overlap and processors stay busy while tests wait. Packages whose tests build a program run beside fewer others.
-// Go's cache of results is not used for tests that run the go command.
+// The full suite has all of these, and the tests that need a flag or a build tag (see fullTests). It keeps a record of what has
+// passed, so that it can be resumed. With -status, nothing runs, and the exit code says whether the record is complete.
+//
+// Each suite is one go command. They share a queue, longest first, so that processors stay busy while tests wait. Packages whose
+// tests build a program run beside fewer others. Go's cache of results is not used for tests that run the go command.
 //
 // The run fails if a test that was found in the sources reports no result. The summary at the end repeats the first
 // lines of each failure.

@@ -1,37 +1,52 @@
 package main
 
 import (
-	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"os"
+	"path/filepath"
 	"regexp"
-	"runtime"
 	"strings"
 	"time"
 )
 
-// progressInterval is the longest time for which a run prints nothing.
-const progressInterval = 15 * time.Second
-
 func main() {
+	if err := runCommand(); err != nil {
+		if !errors.Is(err, errReported) {
+			fmt.Fprintln(os.Stderr, "runtests:", err)
+		}
+		os.Exit(1)
+	}
+}
+
+func runCommand() error {
+	sel := selection{members: shortSuite}
+	flag.BoolVar(&sel.short, "short", false, "run the short suite")
+	flag.BoolVar(&sel.ci, "ci", false, "run the tests that CI adds to the short suite")
+	flag.BoolVar(&sel.long, "long", false, "run the long suite")
+	flag.Func("checked", "a `pattern` of tests that have already run without the race detector", func(text string) (err error) {
+		sel.checked, err = regexp.Compile(text)
+		return err
+	})
+	changed := flag.String("changed", "", "test only the packages that differ from this `commit`")
 	count := flag.Int("count", 0, "run each test this many times, ignoring cached results")
 	shuffle := flag.String("shuffle", "", "on, or a seed, to run the tests of a package in random order")
 	timeout := flag.Duration("timeout", 30*time.Minute, "time limit for each package; 0 means none")
-	short := flag.Bool("short", false, "run the short suite")
-	long := flag.Bool("long", false, "run the long suite")
-	var checked *regexp.Regexp
-	flag.Func("checked", "a `pattern` of tests that have already run without the race detector", func(text string) (err error) {
-		checked, err = regexp.Compile(text)
-		return err
-	})
+	full := flag.Bool("full", false, "run the tests of all tiers that have yet to pass with these sources")
+	status := flag.Bool("status", false, "fail unless these sources have passed -full")
 	flag.Parse()
-	if !*short && !*long {
-		fmt.Fprintln(os.Stderr, "runtests: choose -short, -long or both")
-		os.Exit(2)
+	sel.patterns = flag.Args()
+
+	switch {
+	case (*full || *status) && flag.NFlag()+flag.NArg() > 1:
+		return errors.New("-full and -status take no other arguments")
+	case *full || *status:
+		return runFull(*status)
+	case !sel.short && !sel.ci && !sel.long:
+		return errors.New("choose -short, -ci, -long, -full or -status")
 	}
+
 	flags := []string{"-timeout=" + timeout.String()}
 	if *count > 0 {
 		flags = append(flags, fmt.Sprint("-count=", *count))
@@ -39,72 +54,45 @@ func main() {
 	if *shuffle != "" {
 		flags = append(flags, "-shuffle="+*shuffle)
 	}
-	p, err := newPlan(".", selection{short: *short, long: *long, patterns: flag.Args(), checked: checked, members: shortSuite})
+	if sel.ci {
+		sel.choices = ciTests
+	}
+	if *changed != "" {
+		var err error
+		if sel.dirs, err = changedPackages(".", *changed); err != nil {
+			return err
+		}
+		if len(sel.dirs) == 0 {
+			fmt.Printf("No package with tests differs from %s.\n", *changed)
+			return nil
+		}
+		fmt.Printf("These packages differ from %s: %s\n", *changed, strings.Join(sel.dirs, " "))
+	}
+
+	p, err := newPlan(".", sel)
 	if err != nil {
-		fmt.Fprintln(os.Stderr, "runtests:", err)
-		os.Exit(2)
+		return err
 	}
 	if !run(p.suites, flags, os.Stdout) {
-		os.Exit(1)
+		return errReported
 	}
-	if !*long {
+	if !sel.ci && !sel.long {
 		p.printOmitted(os.Stdout)
 	}
+	return nil
 }
 
-// run runs the suites with additional flags for `go test`, and reports whether all of them passed.
-func run(suites []*suite, flags []string, out io.Writer) bool {
-	r := newReport(suites, out)
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		// There is one more slot than there are processors, because some tests mostly wait.
-		schedule(suites, runtime.GOMAXPROCS(0)+1, func(s *suite) {
-			if err := goTest(r, s, flags); err != nil {
-				r.commandFailed(s, err)
-			}
-		})
-	}()
-	ticker := time.NewTicker(progressInterval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ticker.C:
-			r.progress()
-		case <-done:
-			return r.summary()
-		}
-	}
-}
-
-// goTest runs one suite, and passes its events to the report.
-func goTest(r *report, s *suite, flags []string) error {
-	selection := "-run=^(" + strings.Join(s.tests, "|") + ")$"
-	// `make check` vets. Collecting garbage less often saves the linker a sixth of its CPU time; tests keep the default.
-	// The compiler and the linker have no deadlines, so they give way to tests.
-	args := []string{s.pkg, "-json", "-vet=off", "-toolexec=nice env GOGC=400", selection}
-	if s.runsGo {
-		args = append(args, "-count=1") // A later -count overrides it.
-	}
-	cmd := goCommand(s.module, s.mode, "test", append(args, flags...)...)
-	events, err := cmd.StdoutPipe()
+func runFull(onlyStatus bool) error {
+	cache, err := os.UserCacheDir()
 	if err != nil {
 		return err
 	}
-	if err := cmd.Start(); err != nil {
+	f, err := newFullRun(".", filepath.Join(cache, "barograph", "full"), fullSelection, os.Stdout)
+	if err != nil {
 		return err
 	}
-	for dec := json.NewDecoder(events); dec.More(); {
-		var e event
-		if err := dec.Decode(&e); err != nil {
-			_, _ = io.Copy(io.Discard, events) // Let the command finish.
-			return errors.Join(err, cmd.Wait())
-		}
-		r.record(s, e)
+	if onlyStatus {
+		return f.status()
 	}
-	err = cmd.Wait()
-	if state := cmd.ProcessState; state != nil {
-		r.used(s, state.UserTime()+state.SystemTime())
-	}
-	return err
+	return f.run()
 }

@@ -44,7 +44,7 @@ func describe(t *testing.T, root string, sel selection) (lines []string) {
 	p, err := newPlan(root, sel)
 	require.NoError(t, err)
 	for _, s := range p.suites {
-		lines = append(lines, fmt.Sprint(s.pkg, " ", []string{"plain", "invariants", "race"}[s.mode], " ", s.tests))
+		lines = append(lines, fmt.Sprint(s.pkg.importPath, " ", s.mode, " ", s.tests))
 	}
 	return lines
 }
@@ -152,7 +152,7 @@ func TestResultsOfBuildsAreNotCached(t *testing.T) {
 	p, err := newPlan(root, selection{long: true})
 	require.NoError(t, err)
 	for _, s := range p.suites {
-		require.Equal(t, s.pkg == "m/builds", s.realTime, s.pkg)
+		require.Equal(t, s.pkg.dir == "builds", s.pkg.builds, s.pkg.dir)
 	}
 	var out strings.Builder
 	for range 2 {
@@ -176,19 +176,19 @@ func TestSeparateTestsRunLast(t *testing.T) {
 func TestSuitesInRealTimeTakeTwoSlots(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		suites := []*suite{ // The weights are durations in minutes.
-			{pkg: "a", weight: 1},
-			{pkg: "b", weight: 2},
-			{pkg: "c", weight: 10, realTime: true},
-			{pkg: "d", weight: 10, realTime: true},
-			{pkg: "e", weight: 3},
-			{pkg: "f", weight: 7},
-			{pkg: "g", weight: 1},
+			{pkg: &testPackage{dir: "a"}, weight: 1},
+			{pkg: &testPackage{dir: "b"}, weight: 2},
+			{pkg: &testPackage{dir: "c", testFiles: testFiles{builds: true}}, weight: 10},
+			{pkg: &testPackage{dir: "d", testFiles: testFiles{builds: true}}, weight: 10},
+			{pkg: &testPackage{dir: "e"}, weight: 3},
+			{pkg: &testPackage{dir: "f"}, weight: 7},
+			{pkg: &testPackage{dir: "g"}, weight: 1},
 		}
 		begin, started := time.Now(), map[string]int{}
 		var mu sync.Mutex
 		schedule(suites, 3, func(s *suite) {
 			mu.Lock()
-			started[s.pkg] = int(time.Since(begin) / time.Minute)
+			started[s.pkg.dir] = int(time.Since(begin) / time.Minute)
 			mu.Unlock()
 			time.Sleep(time.Duration(s.weight) * time.Minute)
 		})

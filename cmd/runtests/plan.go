@@ -2,50 +2,50 @@ package main
 
 import (
 	"cmp"
-	"io/fs"
-	"os"
-	"os/exec"
+	"fmt"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 )
 
-// A mode is a way of building tests.
-type mode uint8
+// A suite is a set of tests of one package that run in one go command.
+type suite struct {
+	pkg   *testPackage
+	mode  mode
+	tests []string
+	// pattern, subtests and args are those of a choice.
+	pattern, subtests, args string
+
+	seed   string // takes the place of freshSeed
+	weight int    // an estimate of the duration: bytes of test code in the package, plus slowWeight for each slow test
+	// readsManual is set if the result depends on the manual. Only the full suite keeps such tests apart.
+	readsManual bool
+}
+
+// flags returns the flags of the tests.
+func (s *suite) flags() []string {
+	return strings.Fields(strings.ReplaceAll(s.args, freshSeed, cmp.Or(s.seed, freshSeed)))
+}
+
+// note returns what follows the name of the package in a report.
+func (s *suite) note() string {
+	details := s.flags()
+	if s.mode == race {
+		details = append(details, "race")
+	}
+	if len(details) == 0 {
+		return ""
+	}
+	return " (" + strings.Join(details, " ") + ")"
+}
 
 const (
-	// plain is how `make build` compiles, so the short suite shares its packages.
-	plain mode = iota
-	// invariants adds Pebble's checks of itself.
-	invariants
-	// race adds the race detector to those.
-	race
+	// slowWeight is the number of bytes of ordinary tests that take about as long as one slow test.
+	slowWeight = 50_000
+	// maxSlowTests limits a suite of the full run, and thus the work that an interruption loses.
+	maxSlowTests = 20
 )
-
-// note returns what follows the name of a package in a report.
-func (m mode) note() string {
-	if m == race {
-		return " (race)"
-	}
-	return ""
-}
-
-// A suite is the set of tests of one package that run in one pass.
-type suite struct {
-	module string // directory
-	pkg    string // import path
-	mode   mode
-	tests  []string
-	weight int // an estimate of the duration: bytes of test code in the package, plus slowWeight for each slow test
-	// runsGo is set if the tests run the go command. Go's cache of results does not know which sources that reads.
-	runsGo bool
-	// realTime is set if the tests build a program. Its processes have timeouts, and suffer if others starve them.
-	realTime bool
-}
-
-// slowWeight is the number of bytes of ordinary tests that take about as long as one slow test.
-const slowWeight = 50_000
 
 // separateTests take as long as a whole package, and keep all processors busy. Each is a suite with its own timeout, and runs
 // last so that it starves no other.
@@ -53,10 +53,16 @@ var separateTests = []string{"TestMonthOfOperations"}
 
 // A selection says which tests to run.
 type selection struct {
-	// short selects the short suite, and long the rest.
-	short, long bool
+	// short selects the short suite, and long the rest. ci selects the quick tests among the rest.
+	short, ci, long bool
+	// choices are further tests.
+	choices []choice
+	// resumable makes suites small, and separates the tests of the manual.
+	resumable bool
 	// patterns are packages. Without them all packages are covered, including those of nested modules.
 	patterns []string
+	// dirs keeps only the packages in these directories, unless it is nil.
+	dirs []string
 	// checked matches the tests that have already run without the race detector. It may be nil.
 	checked *regexp.Regexp
 	// members maps the directories of the short suite to a pattern of their tests, as shortSuite does.
@@ -65,123 +71,155 @@ type selection struct {
 
 // A plan has the suites to run, of which those that will probably take longest come first.
 type plan struct {
+	sel    selection
 	suites []*suite
-	// omitted counts the tests that only the long suite runs, by directory, if that is not selected.
+	// covered has the runs that need no further suite.
+	covered map[testRun]bool
+	// omitted counts the tests that are not in the short suite, by directory.
 	omitted map[string]int
 }
 
-// newPlan assigns the selected tests in the module in root to their passes.
+// A testRun is a whole test without flags.
+type testRun struct {
+	dir, name string
+	mode      mode
+}
+
+// newPlan assigns the selected tests in the repository in root to their suites.
 func newPlan(root string, sel selection) (*plan, error) {
+	p := &plan{sel: sel, covered: map[testRun]bool{}, omitted: map[string]int{}}
+	for _, c := range sel.choices {
+		if err := p.addChoice(root, c); err != nil {
+			return nil, err
+		}
+	}
+
 	modules, patterns := []string{root}, sel.patterns
 	if len(patterns) == 0 {
 		patterns = []string{"./..."}
-		nested, err := nestedModules(root)
-		if err != nil {
+		var err error
+		if modules, err = directoriesWith(root, "go.mod"); err != nil {
 			return nil, err
 		}
-		modules = append(modules, nested...)
 	}
-	p := &plan{omitted: map[string]int{}}
 	for _, module := range modules {
-		raced := map[string][]string{}
-		for _, listing := range []mode{race, invariants} {
-			if listing == race && module != root {
-				continue
-			}
-			pkgs, err := listPackages(module, listing, patterns)
-			if err != nil {
-				return nil, err
-			}
-			for _, pkg := range pkgs {
-				found, err := pkg.inspect()
-				if err != nil {
-					return nil, err
-				}
-				var tests []test
-				if listing == race {
-					for _, t := range found.tests {
-						if !t.noRace {
-							tests, raced[pkg.ImportPath] = append(tests, t), append(raced[pkg.ImportPath], t.name)
-						}
-					}
-					p.add(sel.long, module, pkg, race, found, tests)
-					continue
-				}
-				dir := pkg.relativeTo(root)
-				short, rest, err := sel.split(dir, found.tests)
-				if err != nil {
-					return nil, err
-				}
-				if !sel.long && len(rest) > 0 {
-					p.omitted[dir] = len(rest)
-				}
-				rest = slices.DeleteFunc(rest, func(t test) bool { return slices.Contains(raced[pkg.ImportPath], t.name) })
-				p.add(sel.short, module, pkg, plain, found, short)
-				p.add(sel.long, module, pkg, invariants, found, rest)
-			}
+		if err := p.addModule(root, module, patterns); err != nil {
+			return nil, err
 		}
 	}
+
 	slices.SortStableFunc(p.suites, func(a, b *suite) int { return cmp.Compare(b.weight, a.weight) })
 	return p, nil
 }
 
-// add adds the suites for some tests of a package, if they are selected.
-func (p *plan) add(selected bool, module string, pkg listedPackage, m mode, found testFiles, tests []test) {
-	if !selected {
-		return
+// addModule adds the tests that need no entry in a list of choices.
+func (p *plan) addModule(root, module string, patterns []string) error {
+	if p.sel.long && module == root {
+		pkgs, err := loadPackages(root, module, race, patterns)
+		if err != nil {
+			return err
+		}
+		for _, pkg := range pkgs {
+			raced := filter(pkg.tests, func(t test) bool { return !t.noRace })
+			p.add(suite{pkg: pkg, mode: race}, raced)
+			p.cover(pkg, invariants, raced)
+		}
 	}
 
-	s := &suite{module: module, pkg: pkg.ImportPath, mode: m, weight: found.size, runsGo: found.runsGo, realTime: found.builds}
+	pkgs, err := loadPackages(root, module, invariants, patterns)
+	if err != nil {
+		return err
+	}
+	for _, pkg := range pkgs {
+		short, rest, err := p.sel.split(pkg.dir, pkg.tests)
+		if err != nil {
+			return err
+		}
+		if len(rest) > 0 {
+			p.omitted[pkg.dir] = len(rest)
+		}
+		if p.sel.short {
+			p.add(suite{pkg: pkg, mode: plain}, short)
+		}
+		// Nested modules have many libraries of their own to compile, and end-to-end tests are slow without saying so.
+		if p.sel.ci && module == root && pkg.dir != e2eDir {
+			p.add(suite{pkg: pkg, mode: plain}, filter(rest, test.isQuick))
+		}
+		if p.sel.long {
+			p.add(suite{pkg: pkg, mode: invariants}, rest)
+		}
+	}
+	return nil
+}
+
+func (p *plan) addChoice(root string, c choice) error {
+	pkgs, err := loadPackages(root, filepath.Join(root, c.dir), c.mode, []string{"."})
+	if err != nil {
+		return err
+	}
+	pkg := pkgs[0]
+	runnable := filter(pkg.tests, func(t test) bool { return c.mode != race || !t.noRace })
+
+	var chosen []test
+	for alternative := range strings.SplitSeq(c.tests, "|") {
+		named := regexp.MustCompile("^" + alternative + "$")
+		matches := filter(runnable, func(t test) bool { return named.MatchString(t.name) || c.tests == quick && t.isQuick() })
+		if len(matches) == 0 {
+			return fmt.Errorf("cmd/runtests/tiers.go lists %q in %s, which selects no test", alternative, c.dir)
+		}
+		chosen = append(chosen, filter(matches, func(t test) bool { return !slices.Contains(chosen, t) })...)
+	}
+
+	p.add(suite{pkg: pkg, mode: c.mode, pattern: c.tests, subtests: c.subtests, args: c.args}, chosen)
+	if c.replaces {
+		p.cover(pkg, invariants, chosen)
+	}
+	return nil
+}
+
+func (p *plan) cover(pkg *testPackage, m mode, tests []test) {
 	for _, t := range tests {
+		p.covered[testRun{pkg.dir, t.name, m}] = true
+	}
+}
+
+// add puts tests into suites with the settings of like.
+func (p *plan) add(like suite, tests []test) {
+	pkg := like.pkg
+	if p.sel.dirs != nil && !slices.Contains(p.sel.dirs, pkg.dir) {
+		return
+	}
+	tests = filter(tests, func(t test) bool { return !slices.Contains(outsideTests[pkg.dir], t.name) })
+	if like.args == "" && like.subtests == "" {
+		tests = filter(tests, func(t test) bool { return !p.covered[testRun{pkg.dir, t.name, like.mode}] })
+		p.cover(pkg, like.mode, tests)
+	}
+
+	open := map[bool]*suite{} // by readsManual
+	for _, t := range tests {
+		like.readsManual = p.sel.resumable && t.readsManual
 		if slices.Contains(separateTests, t.name) {
-			p.suites = append(p.suites, &suite{module: module, pkg: s.pkg, mode: m, tests: []string{t.name}, runsGo: s.runsGo})
+			alone := like
+			alone.tests = []string{t.name}
+			p.suites = append(p.suites, &alone)
 			continue
 		}
+
+		s := open[like.readsManual]
+		if s == nil || p.sel.resumable && s.weight >= pkg.size+maxSlowTests*slowWeight {
+			s = new(like)
+			s.weight = pkg.size
+			open[like.readsManual] = s
+			p.suites = append(p.suites, s)
+		}
 		s.tests = append(s.tests, t.name)
-		if t.slow {
+		if t.slow || pkg.dir == e2eDir {
 			s.weight += slowWeight
 		}
 	}
-	if len(s.tests) > 0 {
-		p.suites = append(p.suites, s)
-	}
 }
 
-// nestedModules returns the directories of the modules below root.
-func nestedModules(root string) ([]string, error) {
-	var dirs []string
-	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
-		switch {
-		case err != nil || path == root:
-			return err
-		case d.IsDir() && (strings.HasPrefix(d.Name(), ".") || d.Name() == "testdata" || d.Name() == "node_modules"):
-			return filepath.SkipDir
-		case d.Name() == "go.mod" && filepath.Dir(path) != root:
-			dirs = append(dirs, filepath.Dir(path))
-		}
-		return nil
-	})
-	return dirs, err
-}
-
-// goCommand returns a go command with the build settings of a pass.
-func goCommand(module string, m mode, verb string, args ...string) *exec.Cmd {
-	flags, cgo := []string{verb}, "CGO_ENABLED=0"
-	switch m {
-	case plain:
-		flags = append(flags, "-tags=short") // Only test files have this constraint.
-	case invariants:
-		// Package bubble says why simulations of stalled disks need a tag and a flag.
-		flags = append(flags, "-tags=invariants,stalls", "-ldflags=-checklinkname=0")
-	case race:
-		// With pebblegozstd, Pebble uses the same zstd as in releases even with cgo, and no test binary needs the C linker.
-		flags, cgo = append(flags, "-tags=invariants,pebblegozstd", "-race"), "CGO_ENABLED=1"
-	}
-	cmd := exec.Command("go", append(flags, args...)...)
-	cmd.Dir, cmd.Stderr = module, os.Stderr
-	// By default, every process under the race detector sleeps for a second before it exits.
-	cmd.Env = append(os.Environ(), cgo, "BAROGRAPH_TEST_RACE=", strings.TrimSpace("GORACE=atexit_sleep_ms=0 "+os.Getenv("GORACE")))
-	// With -trimpath, all checkouts share Go's build cache. As a variable it also applies to the programs that tests build.
-	cmd.Env = append(cmd.Env, strings.TrimSpace("GOFLAGS=-trimpath "+os.Getenv("GOFLAGS")))
-	return cmd
+// filter returns a new slice with the elements to keep.
+func filter[T any](all []T, keep func(T) bool) []T {
+	return slices.DeleteFunc(slices.Clone(all), func(element T) bool { return !keep(element) })
 }

@@ -22,6 +22,8 @@ type event struct {
 type report struct {
 	suites []*suite
 	start  time.Time
+	// failSkips makes a skipped test or subtest a failure.
+	failSkips bool
 
 	mu struct {
 		sync.Mutex
@@ -30,6 +32,7 @@ type report struct {
 		finished int            // suites
 		outcomes map[string]int // top-level tests by "pass", "fail" and "skip"
 		failures []string
+		passed   map[*suite]bool
 		reasons  map[*suite]string        // of commands that failed outside of a test
 		cpu      map[*suite]time.Duration // including the compiler, the linker and the processes of tests
 	}
@@ -40,12 +43,17 @@ type results struct {
 	output  map[string][]string // of unfinished tests, including subtests; "" is the package itself
 	ended   map[string]bool     // top-level tests
 	reasons map[string]string   // of failed top-level tests, from the subtest that failed first
+	// hasSubtests has the top-level tests of which a subtest has ended.
+	hasSubtests map[string]bool
+	// incomplete is set if a test has not run, although the go command may succeed.
+	incomplete bool
 }
 
 func newReport(suites []*suite, out io.Writer) *report {
 	r := &report{suites: suites, start: time.Now()}
 	r.mu.out, r.mu.running, r.mu.outcomes = out, map[*suite]*results{}, map[string]int{}
 	r.mu.cpu, r.mu.reasons = map[*suite]time.Duration{}, map[*suite]string{}
+	r.mu.passed = map[*suite]bool{}
 	return r
 }
 
@@ -62,7 +70,7 @@ func (r *report) record(s *suite, e event) {
 	}
 	res := r.mu.running[s]
 	if res == nil {
-		res = &results{output: map[string][]string{}, ended: map[string]bool{}, reasons: map[string]string{}}
+		res = &results{output: map[string][]string{}, ended: map[string]bool{}, reasons: map[string]string{}, hasSubtests: map[string]bool{}}
 		r.mu.running[s] = res
 	}
 	switch e.Action {
@@ -82,23 +90,30 @@ func (r *report) record(s *suite, e event) {
 func (r *report) endTestLocked(s *suite, res *results, e event) {
 	output := res.output[e.Test]
 	delete(res.output, e.Test)
+	top, _, _ := strings.Cut(e.Test, "/")
 	planned := slices.Contains(s.tests, e.Test) // It is not a subtest.
 	if planned {
 		res.ended[e.Test] = true
 		r.mu.outcomes[e.Action]++
+	} else {
+		res.hasSubtests[top] = true
 	}
 	switch {
 	case e.Action == "fail":
 		fmt.Fprint(r.mu.out, strings.Join(output, ""))
-		top, _, _ := strings.Cut(e.Test, "/")
 		if res.reasons[top] == "" {
 			res.reasons[top] = reason(output)
 		}
 		if planned {
-			r.mu.failures = append(r.mu.failures, s.pkg+" "+e.Test+res.reasons[top])
+			r.failLocked(s, " "+e.Test+res.reasons[top])
+		}
+	case e.Action == "skip" && r.failSkips:
+		if planned || !slices.ContainsFunc(output, sampledSeeds.MatchString) {
+			res.incomplete = true
+			r.failLocked(s, " "+e.Test+" was skipped"+reason(output))
 		}
 	case e.Action == "skip" && planned && len(output) >= 2: // The reason precedes the line "--- SKIP".
-		fmt.Fprintf(r.mu.out, "skip\t%s %s: %s\n", path.Base(s.pkg), e.Test, strings.TrimSpace(output[len(output)-2]))
+		fmt.Fprintf(r.mu.out, "skip\t%s %s: %s\n", path.Base(s.pkg.importPath), e.Test, strings.TrimSpace(output[len(output)-2]))
 	}
 }
 
@@ -118,20 +133,33 @@ func (r *report) endSuiteLocked(s *suite, res *results, failed bool) {
 		return
 	}
 	if own := res.output[""]; len(own) > 0 {
-		fmt.Fprintf(r.mu.out, "%s%s\n", strings.TrimSpace(own[len(own)-1]), s.mode.note())
+		fmt.Fprintf(r.mu.out, "%s%s\n", strings.TrimSpace(own[len(own)-1]), s.note())
 	}
 	for _, name := range s.tests {
-		if !res.ended[name] && !strings.HasPrefix(name, "Example") { // An example without output is only compiled.
+		ran := res.ended[name] && (s.subtests == "" || res.hasSubtests[name])
+		if !ran && !strings.HasPrefix(name, "Example") { // An example without output is only compiled.
 			r.mu.outcomes["fail"]++
-			r.mu.failures = append(r.mu.failures, s.pkg+" "+name+" did not run")
+			res.incomplete = true
+			r.failLocked(s, " "+name+" did not run")
 		}
 	}
+	r.mu.passed[s] = !res.incomplete
+}
+
+func (r *report) failLocked(s *suite, text string) {
+	r.mu.failures = append(r.mu.failures, s.pkg.importPath+s.note()+text)
+}
+
+func (r *report) hasPassed(s *suite) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.mu.passed[s]
 }
 
 func (r *report) commandFailed(s *suite, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.mu.failures = append(r.mu.failures, s.pkg+": "+err.Error()+r.mu.reasons[s])
+	r.failLocked(s, ": "+err.Error()+r.mu.reasons[s])
 }
 
 // used records the CPU time of a suite.
@@ -148,7 +176,7 @@ func (r *report) progress() {
 	var running []string
 	for _, s := range r.suites {
 		if res := r.mu.running[s]; res != nil {
-			running = append(running, fmt.Sprintf("%s (%d of %d tests)", path.Base(s.pkg), len(res.ended), len(s.tests)))
+			running = append(running, fmt.Sprintf("%s (%d of %d tests)", path.Base(s.pkg.importPath), len(res.ended), len(s.tests)))
 		}
 	}
 	activity := "compiling"
@@ -178,7 +206,7 @@ func (r *report) printCPULocked() {
 	for _, s := range slices.SortedFunc(maps.Keys(r.mu.cpu), func(a, b *suite) int { return cmp.Compare(r.mu.cpu[b], r.mu.cpu[a]) }) {
 		total += r.mu.cpu[s]
 		if len(most) < 10 {
-			most = append(most, fmt.Sprintf("%s%s %s", path.Base(s.pkg), s.mode.note(), r.mu.cpu[s].Round(time.Second)))
+			most = append(most, fmt.Sprintf("%s%s %s", path.Base(s.pkg.importPath), s.note(), r.mu.cpu[s].Round(time.Second)))
 		}
 	}
 	fmt.Fprintf(r.mu.out, "CPU time: %s; most of it in %s\n", total.Round(time.Second), strings.Join(most, ", "))

@@ -4,7 +4,7 @@ import "slices"
 
 // slots returns how many of the runner's slots a suite takes.
 func (s *suite) slots() int {
-	if s.realTime {
+	if s.pkg.builds {
 		return 2
 	}
 	return 1
@@ -41,7 +41,7 @@ func schedule(suites []*suite, slots int, do func(*suite)) {
 // may be overtaken only while another such suite runs, whose slots it will get.
 func nextSuite(waiting, running []*suite, free int) int {
 	next := slices.IndexFunc(waiting, func(s *suite) bool { return s.slots() <= free })
-	mayOvertake := slices.ContainsFunc(running, func(s *suite) bool { return s.realTime })
+	mayOvertake := slices.ContainsFunc(running, func(s *suite) bool { return s.pkg.builds })
 	if next > 0 && !mayOvertake {
 		return -1
 	}

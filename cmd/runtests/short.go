@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// quick selects the tests of a package that are not slow and need no other program.
+// quick selects the tests of a package that are not slow and need no other program, flag or build tag.
 const quick = ""
 
 // shortSuite has the tests of `make test`: those of a sample's way from a request through the cluster to the disk, and back to a
@@ -57,10 +57,9 @@ func (sel selection) split(dir string, tests []test) (short, rest []test, err er
 		return nil, nil, err
 	}
 	for _, t := range tests {
-		isQuick := !t.slow && !t.needsProgram
 		switch {
 		case sel.checked != nil && sel.checked.MatchString(t.name):
-		case pattern != quick && named.MatchString(t.name), isQuick && (member && pattern == quick || len(sel.patterns) > 0):
+		case pattern != quick && named.MatchString(t.name), t.isQuick() && (member && pattern == quick || len(sel.patterns) > 0):
 			short = append(short, t)
 		default:
 			rest = append(rest, t)

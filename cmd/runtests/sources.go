@@ -1,8 +1,6 @@
 package main
 
 import (
-	"bytes"
-	"encoding/json"
 	"fmt"
 	"go/ast"
 	"go/parser"
@@ -11,42 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
-	"strings"
 )
-
-// listedPackage is a package as `go list` describes it.
-type listedPackage struct {
-	ImportPath, Dir           string
-	TestGoFiles, XTestGoFiles []string
-}
-
-func listPackages(module string, m mode, patterns []string) ([]listedPackage, error) {
-	args := append([]string{"-find", "-json=ImportPath,Dir,TestGoFiles,XTestGoFiles"}, patterns...)
-	if m == race { // A package whose files all have the constraint !race is no error. The second listing reports real ones.
-		args = append([]string{"-e"}, args...)
-	}
-	out, err := goCommand(module, m, "list", args...).Output()
-	if err != nil {
-		return nil, fmt.Errorf("list the packages in %s: %w", module, err)
-	}
-	var pkgs []listedPackage
-	for dec := json.NewDecoder(bytes.NewReader(out)); dec.More(); {
-		var p listedPackage
-		if err := dec.Decode(&p); err != nil {
-			return nil, fmt.Errorf("list the packages in %s: %w", module, err)
-		}
-		pkgs = append(pkgs, p)
-	}
-	return pkgs, nil
-}
-
-// relativeTo returns the directory of the package below root, with slashes.
-func (p listedPackage) relativeTo(root string) string {
-	top, _ := filepath.Abs(root)
-	top, _ = filepath.EvalSymlinks(top)
-	dir, _ := filepath.EvalSymlinks(p.Dir)
-	return filepath.ToSlash(strings.TrimPrefix(dir, top+string(filepath.Separator)))
-}
 
 // A test is a function that `go test` runs.
 type test struct {
@@ -54,29 +17,41 @@ type test struct {
 	slow bool // It calls testenv.Slow, itself or through helpers.
 	// needsProgram is set if it calls testenv.Program or testenv.Missing, in the same way.
 	needsProgram bool
+	needsStalls  bool // It simulates a stalled disk, which the plain build can't.
+	needsFlag    bool // It skips itself or a subtest, depending on a flag.
+	readsManual  bool // It uses a string that may be a path in the manual.
 	noRace       bool // It calls testenv.NoRace.
+}
+
+func (t test) isQuick() bool {
+	return !t.slow && !t.needsProgram && !t.needsStalls && !t.needsFlag
 }
 
 var testName = regexp.MustCompile(`^(Test|Fuzz|Example)($|\P{Ll})`)
 
 // testFiles describes the test files of a package.
 type testFiles struct {
-	tests          []test
-	size           int  // in bytes
-	runsGo, builds bool // They run the go command, or `go build` in particular.
+	tests []test
+	size  int // in bytes
+	// runsGo is set if they run the go command. Go's cache of results does not know which sources that reads.
+	runsGo bool
+	// builds is set if they build a program. Its processes have timeouts, and suffer if others starve them.
+	builds bool
 }
 
-func (p listedPackage) inspect() (found testFiles, err error) {
-	uses := callGraph{}
-	for _, name := range slices.Concat(p.TestGoFiles, p.XTestGoFiles) {
+// inspect reads the named test files in dir.
+func inspect(dir string, names []string) (found testFiles, err error) {
+	uses, mentions := callGraph{}, callGraph{}
+	for _, name := range names {
 		positions := token.NewFileSet()
-		file, err := parser.ParseFile(positions, filepath.Join(p.Dir, name), nil, parser.SkipObjectResolution)
+		file, err := parser.ParseFile(positions, filepath.Join(dir, name), nil, parser.SkipObjectResolution)
 		if err != nil {
 			return found, err
 		}
 		found.size += int(file.FileEnd - file.FileStart)
 		wellPlaced := map[ast.Node]bool{}
 		for _, decl := range file.Decls {
+			mentions.addMentions(decl)
 			fn, ok := decl.(*ast.FuncDecl)
 			if ok {
 				uses.add(fn)
@@ -103,9 +78,15 @@ func (p listedPackage) inspect() (found testFiles, err error) {
 		}
 	}
 	slow, needProgram := uses.callersOf("testenv.Slow"), uses.callersOf("testenv.Program", "testenv.Missing")
+	needStalls := uses.callersOf(".NeedStalls", ".TestWithStalls")
+	needFlag := uses.callersOf(skipByFlag)
+	readManual := mentions.callersOf(manualPath)
 	for i := range found.tests {
 		t := &found.tests[i]
 		t.slow, t.needsProgram = slow[t.name], needProgram[t.name]
+		t.needsStalls = needStalls[t.name]
+		t.needsFlag = needFlag[t.name]
+		t.readsManual = readManual[t.name]
 	}
 	return found, nil
 }
@@ -114,12 +95,77 @@ func (p listedPackage) inspect() (found testFiles, err error) {
 // for the same method, which it calls ".name".
 type callGraph map[string][]string
 
-func (g callGraph) add(fn *ast.FuncDecl) {
-	caller := fn.Name.Name
-	if fn.Recv != nil {
-		caller = "." + caller
+// These take the place of a function in a callGraph.
+const (
+	skipByFlag = "<skip by flag>"
+	manualPath = "<path in the manual>"
+)
+
+// manualLiteral matches the string literals that end in the name of a page, or of the manual's directory.
+var manualLiteral = regexp.MustCompile(`^"(\S*\.md|(\S*/)?docs(/pictures\S*)?/?)"$`)
+
+// addMentions treats every name in a declaration as a call, so that constants and function values are followed too.
+func (g callGraph) addMentions(decl ast.Decl) {
+	add := func(declared string, body ast.Node) {
+		for n := range ast.Preorder(body) {
+			switch n := n.(type) {
+			case *ast.Ident:
+				g[n.Name] = append(g[n.Name], declared)
+			case *ast.SelectorExpr:
+				g["."+n.Sel.Name] = append(g["."+n.Sel.Name], declared)
+			case *ast.BasicLit:
+				if manualLiteral.MatchString(n.Value) {
+					g[manualPath] = append(g[manualPath], declared)
+				}
+			}
+		}
 	}
+	switch decl := decl.(type) {
+	case *ast.FuncDecl:
+		add(nameOf(decl), decl)
+	case *ast.GenDecl:
+		for _, spec := range decl.Specs {
+			if values, ok := spec.(*ast.ValueSpec); ok {
+				for _, name := range values.Names {
+					add(name.Name, values)
+				}
+			}
+		}
+	}
+}
+
+func nameOf(fn *ast.FuncDecl) string {
+	if fn.Recv != nil {
+		return "." + fn.Name.Name
+	}
+	return fn.Name.Name
+}
+
+// skipsByFlag reports whether n has the form `if *flag == 0 { t.Skip() }` or `if !*flag { t.Skip() }`.
+func skipsByFlag(n ast.Node) bool {
+	stmt, ok := n.(*ast.IfStmt)
+	if !ok {
+		return false
+	}
+	operand := stmt.Cond
+	switch cond := stmt.Cond.(type) {
+	case *ast.UnaryExpr:
+		operand = cond.X
+	case *ast.BinaryExpr:
+		operand = cond.X
+	}
+	if _, isFlag := operand.(*ast.StarExpr); !isFlag {
+		return false
+	}
+	return slices.ContainsFunc(slices.Collect(ast.Preorder(stmt.Body)), func(n ast.Node) bool { return calls(n, "Skip") || calls(n, "Skipf") })
+}
+
+func (g callGraph) add(fn *ast.FuncDecl) {
+	caller := nameOf(fn)
 	for n := range ast.Preorder(fn) {
+		if skipsByFlag(n) {
+			g[skipByFlag] = append(g[skipByFlag], caller)
+		}
 		call, ok := n.(*ast.CallExpr)
 		if !ok {
 			continue

@@ -62,7 +62,7 @@ func TestMonthOfOperations(t *testing.T) {
 	if *monthFailed {
 		seeds = slices.Clone(failedMonths)
 	}
-	firstFresh := 1 + uint64(rand.Uint32())
+	firstFresh := cmp.Or(*simFirst, 1+uint64(rand.Uint32()))
 	for i := range uint64(*monthFresh) { // Consecutive seeds have different sicknesses.
 		seeds = append(seeds, firstFresh+i)
 	}

@@ -19,8 +19,9 @@ import (
 )
 
 var (
-	simSeed = flag.Uint64("sim.seed", 0, "run the simulation of this seed in this process, and print its history")
-	simTime = flag.Duration("sim.time", 0, "run simulations of new seeds for so long, of each kind")
+	simSeed  = flag.Uint64("sim.seed", 0, "run the simulation of this seed in this process, and print its history")
+	simFirst = flag.Uint64("sim.first", 0, "run the usual number of simulations from this seed on, without those that have failed before")
+	simTime  = flag.Duration("sim.time", 0, "run simulations of new seeds for so long, of each kind")
 )
 
 const (
@@ -79,7 +80,10 @@ func simulate(t *testing.T, name string, first uint64, limit time.Duration) {
 		return
 	}
 	for i := range first {
-		seeds <- i + 1
+		seeds <- max(1, *simFirst) + i
+	}
+	if *simFirst != 0 {
+		return
 	}
 	for _, seed := range failedSeeds[name] {
 		seeds <- seed

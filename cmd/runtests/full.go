@@ -1,0 +1,160 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+)
+
+// fullSelection has all tiers.
+var fullSelection = selection{
+	short: true, ci: true, long: true, resumable: true,
+	members: shortSuite, choices: slices.Concat(ciTests, fullTests),
+}
+
+// staticChecks stands for `make check`. Its tests of the manual are in suites too, so it depends only on the code.
+var staticChecks = entry{name: "check"}
+
+// A fullRun runs whatever has yet to pass with the current sources.
+type fullRun struct {
+	record *record
+	suites []*suite
+	out    io.Writer
+}
+
+func newFullRun(root, recordDir string, sel selection, out io.Writer) (*fullRun, error) {
+	rec, err := openRecord(root, recordDir)
+	if err != nil {
+		return nil, err
+	}
+	p, err := newPlan(root, sel)
+	if err != nil {
+		return nil, err
+	}
+	if err := checkTiers(root, p.suites); err != nil {
+		return nil, err
+	}
+	return &fullRun{record: rec, suites: p.suites, out: out}, nil
+}
+
+func (f *fullRun) pending() []*suite {
+	return filter(f.suites, func(s *suite) bool { return !f.record.hasPassed(s.entry()) })
+}
+
+// status prints how much has passed, and returns an error unless everything has.
+func (f *fullRun) status() error {
+	pending := len(f.pending())
+	fmt.Fprintf(f.out, "%d of %d suites have passed with the code %s and this manual.\n", len(f.suites)-pending, len(f.suites), f.record.codeHash)
+	if pending > 0 || !f.record.hasPassed(staticChecks) {
+		return errors.New("these sources have not passed the full suite; .ci/full runs what is left")
+	}
+	return nil
+}
+
+func (f *fullRun) run() error {
+	if f.status() == nil {
+		return nil
+	}
+	if !f.record.hasPassed(staticChecks) {
+		if err := f.record.try(staticChecks, func() error { return f.make("check") }); err != nil {
+			return err
+		}
+	}
+
+	// The plain tests come first, since they find most faults in a tenth of the time. The packages come last.
+	var first, others, packaged []*suite
+	for _, s := range f.pending() {
+		switch {
+		case s.mode == dist:
+			packaged = append(packaged, s)
+		case s.mode == plain && s.args == "":
+			first = append(first, s)
+		default:
+			others = append(others, s)
+		}
+	}
+	if err := f.runStage(slices.Concat(first, others)); err != nil {
+		return err
+	}
+	if len(packaged) > 0 {
+		if err := f.make("build", "dist"); err != nil {
+			return err
+		}
+		if err := f.runStage(packaged); err != nil {
+			return err
+		}
+	}
+	return errors.Join(f.record.checkUnchanged(true), f.status())
+}
+
+// runStage runs suites and records their passes. It returns an error only if it is pointless to go on.
+func (f *fullRun) runStage(suites []*suite) error {
+	if len(suites) == 0 {
+		return nil
+	}
+	for _, s := range suites {
+		if strings.Contains(s.args, freshSeed) {
+			var err error
+			if s.seed, err = f.record.seed(s); err != nil {
+				return err
+			}
+		}
+	}
+
+	r := newReport(suites, f.out)
+	r.failSkips = true
+	r.runEach(func(s *suite) error {
+		// The flags override any in GOFLAGS that would leave tests out.
+		flags := []string{"-count=1", "-short=false", "-skip=", "-timeout=1h"}
+		err := f.record.try(s.entry(), func() error { return goTest(r, s, flags) })
+		if err == nil && s.seed != "" {
+			return os.RemoveAll(f.record.seedFile(s))
+		}
+		return err
+	})
+	return f.record.checkUnchanged(false)
+}
+
+func (f *fullRun) make(targets ...string) error {
+	cmd := exec.Command("make", targets...)
+	cmd.Dir = f.record.root
+	cmd.Stdout = f.out
+	cmd.Stderr = f.out
+	if err := cmd.Run(); err != nil {
+		return fmt.Errorf("make %s: %w", strings.Join(targets, " "), err)
+	}
+	return nil
+}
+
+// checkTiers returns an error for each test in the repository that the suites would not run, unless it is in outsideTests. That
+// can happen to one with a build constraint, and to one that is skipped without a flag.
+func checkTiers(root string, suites []*suite) error {
+	dirs, err := directoriesWith(root, "_test.go")
+	if err != nil {
+		return err
+	}
+
+	var errs []error
+	for _, fullDir := range dirs {
+		names, _ := fs.Glob(os.DirFS(fullDir), "*_test.go")
+		found, err := inspect(fullDir, names)
+		if err != nil {
+			return err
+		}
+		dir := relative(root, fullDir)
+		for _, t := range found.tests {
+			runsIt := func(s *suite) bool {
+				return s.pkg.dir == dir && slices.Contains(s.tests, t.name) && (s.args != "" || !t.needsFlag)
+			}
+			if !slices.ContainsFunc(suites, runsIt) && !slices.Contains(outsideTests[dir], t.name) {
+				errs = append(errs, fmt.Errorf("%s in %s has no tier, because it needs a flag or a build tag; list it in cmd/runtests/tiers.go", t.name, dir))
+			}
+		}
+	}
+	return errors.Join(errs...)
+}

@@ -1,0 +1,90 @@
+package main
+
+import "regexp"
+
+// A choice selects tests of one package, and says how to run them.
+type choice struct {
+	dir string
+	// tests is a pattern for whole names, or quick. Each of its alternatives must match a test.
+	tests string
+	// subtests is a pattern for their first level of subtests. If it is empty, all of them run.
+	subtests string
+	mode     mode
+	// args are flags of the tests, separated by spaces. They may contain freshSeed.
+	args string
+	// replaces is set if the run includes all that these tests do without args, so that the full suite need not do both.
+	replaces bool
+}
+
+// freshSeed stands for a random seed, which is kept until its suite has passed.
+const freshSeed = "SEED"
+
+const (
+	nodeDir    = "cmd/barograph/node"
+	e2eDir     = "cmd/barograph/e2e"
+	browserDir = "cmd/barograph/page/browser"
+	distDir    = "cmd/dist"
+)
+
+// ciTests run for every change, beside the quick tests of all packages. With `make check test`, they have to end within 20 minutes
+// on two cores, and within 35 if nothing is compiled yet.
+var ciTests = []choice{
+	// `make test` has simulated a cluster. These add a standby, a switch of sites, and active sites.
+	{dir: nodeDir, tests: "TestSimulatedCopy|TestCoverage"},
+	{dir: nodeDir, tests: "TestTwoSites|TestActiveSites", args: "-sim.seed=3"},
+
+	{dir: "storage", tests: "TestPowerLossAtEverySync|TestCrashAtEveryStep"},
+	{dir: "querier", tests: "Test.*Differential.*|TestDownsampledProperties"},
+
+	{dir: e2eDir, tests: "TestFixturesOfReleases|TestReleasedData|TestReleasedCluster|TestKillUnderLoad"},
+	{dir: e2eDir, tests: "TestRollbackToPreviousRelease|TestZonesAcrossReleases", subtests: "0.6.0"},
+
+	{dir: "storage", tests: quick, mode: race},
+	{dir: "storage/head", tests: quick, mode: race},
+	{dir: "storage/wal", tests: quick, mode: race},
+	{dir: "cluster", tests: quick, mode: race},
+	{dir: "cluster/rpc", tests: quick, mode: race},
+	{dir: "ingest", tests: quick, mode: race},
+	{dir: "ingest/outbox", tests: quick, mode: race},
+	{dir: "ingest/router", tests: quick, mode: race},
+	{dir: "ingest/stream", tests: quick, mode: race},
+}
+
+// fullTests are what the full suite adds to the short suite, the tests of CI and the long suite.
+var fullTests = []choice{
+	{dir: e2eDir, tests: "TestRollingUpgrade.*|TestRollbackToPreviousRelease", args: "-upgrade.all", replaces: true},
+	{dir: e2eDir, tests: "TestUpgradeAndRegroup", args: "-upgrade.nodes=12", replaces: true},
+	{dir: e2eDir, tests: "TestYears", args: "-years.trial=10s", replaces: true},
+	{dir: e2eDir, tests: "TestBackupAndRestore|TestBackupWithKills", args: "-backup.full", replaces: true},
+	{dir: e2eDir, tests: "TestCopyAtAnotherSite|TestRegionsOfAnEarlierBuild|TestRegionsWithOldData", args: "-regions.series=20000", replaces: true},
+	{dir: e2eDir, tests: "TestActiveSites", args: "-active.outage=10m", replaces: true},
+	{dir: browserDir, tests: "Test.*", mode: invariants, args: "-all-browsers", replaces: true},
+	{dir: "storage", tests: "Test.*Crash.*|Test.*PowerLoss.*|Test.*Conformance.*", mode: invariants, args: "-thorough", replaces: true},
+	{dir: "cluster/gossip", tests: "TestFactsSpreadInPackets", args: "-large", replaces: true},
+	{dir: "cluster/discover", tests: "TestKubernetes", mode: kubernetes},
+	{dir: "ingest/feed/sender/client", tests: "Test.*", mode: clouds},
+	{dir: distDir, tests: "Test.*", mode: dist, args: "-barograph=../../bin/barograph", replaces: true},
+
+	{dir: nodeDir, tests: "TestSimulation|TestFaultsInTwoZones|TestTargetsUnderFaults|TestPushesUnderFaults", mode: invariants, args: "-sim.first=SEED"},
+	{dir: nodeDir, tests: "TestLargeCluster|TestRemovedSeries", mode: invariants, args: "-sim.first=SEED"},
+	{dir: nodeDir, tests: "TestTwoSites|TestActiveSites|TestCutOffSites", mode: invariants, args: "-sim.seed=SEED"},
+	{dir: nodeDir, tests: "TestSimulatedCopy", mode: invariants, args: "-sim.copy=SEED"},
+	{dir: nodeDir, tests: "TestMonthOfOperations", mode: invariants, args: "-month.fresh=2 -sim.first=SEED"},
+	{dir: "ingest/feed/backup", tests: "TestBadDays", mode: invariants, args: "-baddays.seed=SEED"},
+	// Without a time, each test compares a fixed number of data sets, so that a repeated run reaches the one that has failed.
+	{dir: "querier", tests: "Test.*Differential.*|TestDownsampledProperties|TestCached|TestCachedInCluster", mode: invariants, args: "-differential.seed=SEED -differential.time=0"},
+}
+
+// outsideTests are in no tier on purpose, by directory. All but TestPods are benchmarks, or tools that need a user's files.
+var outsideTests = map[string][]string{
+	e2eDir: {
+		"TestCostOfRules", "TestIdleTraffic", "TestImportFigures", "TestNotificationsCost", "TestNotificationsLatency",
+		"TestOTLPCost", "TestPauseOfASwitch", "TestRegionsFigures",
+	},
+	browserDir: {"TestDashboardNotes", "TestOutsideDashboard"},
+	distDir:    {"TestDiscoveryFigures", "TestPods"},
+}
+
+// sampledSeeds matches the reasons for which a subtest may be skipped in the full suite: a test takes only the first seeds of the
+// conformance tests, all of which run with -thorough.
+var sampledSeeds = regexp.MustCompile(`only with -thorough|more seeds`)
