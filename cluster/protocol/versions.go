@@ -13,9 +13,10 @@ const (
 	Release040 = 8
 	Release050 = 9
 	Release060 = 10
+	Release070 = 11
 
 	// Current is the version of this program.
-	Current = Release060
+	Current = Release070
 )
 
 // The version that each feature needs.
@@ -95,6 +96,8 @@ func Release(version uint8) string {
 		return "0.5.0"
 	case version <= Release060:
 		return "0.6.0"
+	case version <= Release070:
+		return "0.7.0"
 	}
 	return fmt.Sprintf("protocol version %d", version)
 }
