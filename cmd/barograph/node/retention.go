@@ -5,6 +5,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cluster/protocol"
+	"github.com/barograph-db/barograph/cmd/barograph/config"
 )
 
 // runGeneralRetention keeps the general retention up to date, now that the node has joined its cluster.
@@ -16,15 +17,13 @@ func (s *stack) runGeneralRetention(c *scope) error {
 
 // rollbackSteps returns a sentence for each setting that must change on this node before it goes back to a protocol version.
 func (n *Node) rollbackSteps(to uint8) []string {
-	var steps []string
-	if to < protocol.Release060 && n.cfg.Cluster.DiskStallTimeout.Given {
-		steps = append(steps, "Start "+protocol.Release(to)+" without --cluster.disk-stall-timeout, which it does not know.")
-	}
+	file := n.file.Load()
+	steps := config.UnknownSettingSteps(&n.cfg.Flags, file, to)
 	if to >= protocol.Release050 {
 		return steps
 	}
 
-	steps = slices.Concat(steps, n.retention.RollbackSteps(), n.file.Load().Barograph.Access.RollbackSteps(), n.cfg.RollbackSteps())
+	steps = slices.Concat(steps, n.retention.RollbackSteps(), file.Barograph.Access.RollbackSteps(), file.Follow().RollbackSteps(), n.cfg.RollbackSteps())
 	if n.alertmanager != nil {
 		steps = append(steps, n.alertmanager.RollbackSteps()...)
 	}
