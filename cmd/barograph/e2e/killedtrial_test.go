@@ -16,15 +16,13 @@ import (
 
 // An earlier release reads the parts, the checkpoint and the log of a node that was killed before its upgrade was finalized.
 func TestRollbackAfterKill(t *testing.T) {
-	programs := map[string]string{"0.4.0": release04.build(t), "0.5.0": release05.build(t)}
-	beside(t)
-	for name, previous := range programs {
-		t.Run(name, func(t *testing.T) { rollBackAfterKill(t, previous) })
-	}
+	forReleases(t, testRollbackAfterKill, release06, release05, release04)
 }
 
-func rollBackAfterKill(t *testing.T, previous string) {
+func testRollbackAfterKill(t *testing.T, rel release) {
 	const series = 10_000 // enough for a parallel flush
+	previous := rel.build(t)
+	beside(t)
 	r := planRegion(t, 1)
 	n := &regionNode{name: "standalone", web: loopback.Address()}
 	r.args, r.join, r.nodes = []string{"--web.enable-admin-api"}, nil, []*regionNode{n}

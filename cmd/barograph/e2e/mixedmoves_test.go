@@ -12,11 +12,15 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// All shards pass from release 0.5.0 to this one, on to another node of this one, and back to 0.5.0. Each has one replica and
+// All shards pass from an earlier release to this one, on to another node of this one, and back. Each has one replica and
 // goes to an empty node, so that neither repair nor an earlier copy can make up for a faulty move.
 func TestMovesAcrossReleases(t *testing.T) {
+	forReleases(t, testMovesAcrossReleases, release06, release05)
+}
+
+func testMovesAcrossReleases(t *testing.T, rel release) {
 	const shards = 16
-	previous := release05.build(t)
+	previous := rel.build(t)
 	t.Parallel() // It mostly waits for the fences of moves.
 	r := planRegion(t, 1, "--cluster.replication-factor=1", fmt.Sprint("--cluster.shards=", shards), longBackupRetention())
 	r.program = previous
@@ -49,7 +53,7 @@ func TestMovesAcrossReleases(t *testing.T) {
 	moveTo(binary)
 	moveTo(binary)
 
-	// Release 0.5.0 reads the parts that this one has received, and those that it has made of them.
+	// The earlier release reads the parts that this one has received, and those that it has made of them.
 	r.restartWith(holder, previous)
 	check()
 	r.restartWith(holder, binary)
@@ -99,10 +103,14 @@ func (r *region) restartWith(n *regionNode, program string) {
 }
 
 // After release 0.4.0, a node with a size limit must assume that it has dropped whatever is older than its own samples. Neither
-// an upgrade from 0.5.0 nor its rollback may be taken for that.
+// an upgrade from a later release nor its rollback may be taken for that.
 func TestRollbackInventsNoLoss(t *testing.T) {
+	forReleases(t, testRollbackInventsNoLoss, release06, release05)
+}
+
+func testRollbackInventsNoLoss(t *testing.T, rel release) {
 	const series = 100 // enough for both nodes to have some
-	previous := release05.build(t)
+	previous := rel.build(t)
 	beside(t)
 	r := planRegion(t, 2, "--cluster.replication-factor=1", "--storage.retention-size=100GB")
 	r.program = previous

@@ -35,9 +35,13 @@ var mixedQueries = []string{
 }
 
 // TestQueriesAcrossReleases compares a cluster that is half upgraded, and regions of either release that query it, with
-// a standalone node of 0.4.0.
+// a standalone node of the earlier release.
 func TestQueriesAcrossReleases(t *testing.T) {
-	previous := release04.build(t)
+	forReleases(t, testQueriesAcrossReleases, release06, release04)
+}
+
+func testQueriesAcrossReleases(t *testing.T, rel release) {
+	previous := rel.build(t)
 	beside(t)
 	r := planZones(t, 6, "--cluster.region=eu")
 	r.program = previous

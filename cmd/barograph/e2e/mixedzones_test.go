@@ -22,14 +22,18 @@ type zonedCluster struct {
 	targets map[string]*clockTarget // by address, which begins with the zone
 }
 
-// A cluster that forwards writes is half upgraded from release 0.5.0, rolled back, upgraded and finalized. At each stage it
+// A cluster that forwards writes is half upgraded from an earlier release, rolled back, upgraded and finalized. At each stage it
 // replicates every sample and scrapes every target. In the end, each target is scraped from its own zone.
 func TestZonesAcrossReleases(t *testing.T) {
-	previous := release05.build(t)
+	forReleases(t, testZonesAcrossReleases, release06, release05)
+}
+
+func testZonesAcrossReleases(t *testing.T, rel release) {
+	previous := rel.build(t)
 	beside(t)
 	c := newZonedCluster(t, previous)
 	defer c.load.start()()
-	c.requireEverything("with 0.5.0")
+	c.requireEverything("with " + rel.version())
 
 	// The first and the last node share a zone, and forward to each other.
 	firstHalf, secondHalf := c.nodes[:2], c.nodes[2:]

@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"flag"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -25,12 +26,28 @@ const (
 	release03 release = "02598222"
 	release04 release = "9feb50e2"
 	release05 release = "4e01a52f"
+	release06 release = "7b5bd9df"
 )
+
+// releases has one release for each minor version, in order.
+var releases = []release{release01, release02, release03, release04, release05, release06}
+
+func (r release) version() string { return fmt.Sprintf("0.%d.0", slices.Index(releases, r)+1) }
 
 // since reports whether the release is the given one, or a later one.
 func (r release) since(first release) bool {
-	order := []release{release01, release02, release03, release04, release05}
-	return slices.Index(order, r) >= slices.Index(order, first)
+	return slices.Index(releases, r) >= slices.Index(releases, first)
+}
+
+// forReleases runs a subtest for each release, so that -run TestName/0.6.0 selects one and builds no other. A subtest first builds
+// its release, and then calls beside or t.Parallel.
+func forReleases(t *testing.T, test func(*testing.T, release), selected ...release) {
+	for _, rel := range selected {
+		t.Run(rel.version(), func(t *testing.T) { test(t, rel) })
+	}
+
+	// The builds have had the machine to themselves. The rest of each subtest runs beside other tests.
+	t.Parallel()
 }
 
 var upgradeAll = flag.Bool("upgrade.all", false, "also test rolling upgrades from the releases before 0.5.0")

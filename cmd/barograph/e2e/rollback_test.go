@@ -22,6 +22,9 @@ import (
 // rollbackRetention keeps the samples of work raw.
 const rollbackRetention = "--storage.retention=5d,5m:60d"
 
+// rollbackSizes has the number of nodes for each subtest.
+var rollbackSizes = map[string]int{"cluster": 3, "standalone": 1}
+
 // rollback is a cluster or a standalone node that changes its release.
 type rollback struct {
 	*region
@@ -37,48 +40,73 @@ type rollback struct {
 // The backup, a standby and a destination of remote write keep up throughout, and the first two get every backfill.
 func TestRollbackToPreviousRelease(t *testing.T) {
 	prometheus := testenv.Program(t, "prometheus")
-	for name, c := range map[string]struct {
-		size    int
-		from    release
-		version string
-	}{
-		"cluster":             {3, release05, "0.5.0"},
-		"standalone":          {1, release05, "0.5.0"},
-		"cluster of 0.4.0":    {3, release04, "0.4.0"},
-		"standalone of 0.4.0": {1, release04, "0.4.0"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			previous := c.from.buildToUpgrade(t)
+	for _, rel := range []release{release06, release05, release04} {
+		for name, size := range rollbackSizes {
+			t.Run(rel.version()+"/"+name, func(t *testing.T) {
+				previous := rel.buildToUpgrade(t)
+				beside(t)
+				newRollback(t, size, previous, prometheus).upgradeTwice(rel)
+			})
+		}
+	}
+}
+
+// upgradeTwice rolls the first upgrade from a release back, and finalizes the second.
+func (r *rollback) upgradeTwice(from release) {
+	previous, first := r.program, r.nodes[0]
+	defer r.load.start()()
+	r.fill()
+
+	r.switchTo(binary)
+	r.work()
+	r.requireRollbackTo(from)
+
+	r.requireRestorable(previous)
+	r.switchTo(previous)
+	r.work()
+
+	r.backfill()
+	r.beginTrial(binary)
+	r.work()
+	r.requireRestorable(binary)
+
+	// After 0.4.0, the cursors of the readers are now from before the change log became durable.
+	r.backfill()
+	r.command(first, "finalize")
+	r.requireRefused(previous)
+	r.readers.startStandby(binary)
+	r.work()
+	r.requireRestorable(binary)
+}
+
+// Nodes that came from 0.5.0 and have never finalized 0.6.0 can return to either. Once they finalize 0.6.0, they can return to that.
+func TestRollbackPastUnfinalizedRelease(t *testing.T) {
+	prometheus := testenv.Program(t, "prometheus")
+	for name, size := range rollbackSizes {
+		t.Run(release05.version()+"/"+name, func(t *testing.T) {
+			oldest, previous := release05.build(t), release06.build(t)
 			beside(t)
-			r := newRollback(t, c.size, previous, prometheus)
+			r := newRollback(t, size, oldest, prometheus)
 			defer r.load.start()()
-			first := r.nodes[0]
-			r.importText(first, fmt.Sprintf("temperature{instance=\"0\"} 20 %d\n", time.Now().Add(-time.Minute).UnixMilli()))
-			r.addState()
+			r.fill()
+
+			for _, program := range []string{previous, binary, previous, binary} {
+				r.beginTrial(program)
+				r.work()
+				r.requireRollbackTo(release05)
+			}
+
+			r.requireRestorable(oldest)
+			r.switchTo(oldest)
 			r.work()
 
-			r.switchTo(binary)
+			r.backfill()
+			r.beginTrial(previous)
+			r.command(r.nodes[0], "finalize")
+			r.beginTrial(binary)
 			r.work()
-			require.Contains(t, r.command(first, "status"), "you can still roll back to "+c.version)
-
+			r.requireRollbackTo(release06)
 			r.requireRestorable(previous)
-			r.switchTo(previous)
-			r.work()
-
-			r.backfill()
-			again := time.Now()
-			r.switchTo(binary)
-			eventually(t, time.Minute, "the second trial lasts a whole day", func() bool { return r.trialEnd().After(again.Add(24 * time.Hour)) })
-			r.work()
-			r.requireRestorable(binary)
-
-			// After 0.4.0, the cursors of the readers are now from before the change log became durable.
-			r.backfill()
-			r.command(first, "finalize")
-			r.requireRefused(previous)
-			r.readers.startStandby(binary)
-			r.work()
-			r.requireRestorable(binary)
 		})
 	}
 }
@@ -104,6 +132,33 @@ func newRollback(t *testing.T, size int, program, prometheus string) *rollback {
 	r.load.nodes.Store(&r.nodes)
 	r.load.onClock.Store(true)
 	return r
+}
+
+// fill adds rules, pushed groups and the first samples.
+func (r *rollback) fill() {
+	r.importText(r.nodes[0], fmt.Sprintf("temperature{instance=\"0\"} 20 %d\n", time.Now().Add(-time.Minute).UnixMilli()))
+	r.addState()
+	r.work()
+}
+
+// beginTrial switches to a program, which must not count the time of an earlier trial, or take the switch for a loss of samples.
+func (r *rollback) beginTrial(program string) {
+	began := time.Now()
+	r.switchTo(program)
+	eventually(r.t, time.Minute, "the trial lasts a whole day", func() bool { return r.trialEnd().After(began.Add(day)) })
+	r.requireNoLoss()
+}
+
+// requireNoLoss requires that no node has found samples missing since its start.
+func (r *region) requireNoLoss() {
+	for _, n := range r.nodes {
+		require.NotRegexp(r.t, `\nbarograph_repair_losses_total\S* [1-9]`, r.metrics(n), n.name)
+		require.NotContains(r.t, ask(r.t, n.web, "/api/v1/status/problems"), "samples-lost", n.name)
+	}
+}
+
+func (r *rollback) requireRollbackTo(oldest release) {
+	require.Contains(r.t, r.command(r.nodes[0], "status"), "you can still roll back to "+oldest.version())
 }
 
 // switchTo does a rolling restart with another program, and then restarts the standby with it.

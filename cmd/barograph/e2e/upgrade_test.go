@@ -74,10 +74,14 @@ func (r *region) upgrade(n *regionNode, load *regionLoad) {
 	eventually(r.t, time.Minute, n.name+" has caught up", r.complete)
 }
 
-// Three nodes of the last release, and their standby, are upgraded under load, one at a time. With each mix of versions the standby,
+// Three nodes of an earlier release, and their standby, are upgraded under load, one at a time. With each mix of versions the standby,
 // the backup and a destination of remote write keep up, and in the end each of them has every acknowledged sample.
 func TestRollingUpgradeFromRelease(t *testing.T) {
-	prometheus, previous := testenv.Program(t, "prometheus"), release03.buildToUpgrade(t)
+	forReleases(t, testRollingUpgradeFromRelease, release06, release03)
+}
+
+func testRollingUpgradeFromRelease(t *testing.T, rel release) {
+	prometheus, previous := testenv.Program(t, "prometheus"), rel.buildToUpgrade(t)
 	beside(t)
 	backup := bucket.Config{URL: "file://" + t.TempDir()}
 	r := planZones(t, 3, backupRetention)
@@ -106,7 +110,7 @@ func TestRollingUpgradeFromRelease(t *testing.T) {
 	awaitReaders("before the upgrade")
 	upgrade(r.nodes[0])
 
-	// The last node of the earlier release takes over once more. That binary drops samples after 1,250 repeats, so the load skips to
+	// The last node of the earlier release takes over once more. Release 0.3.0 drops samples after 1,250 repeats, so the load skips to
 	// a new second.
 	load.onClock.Store(true)
 	load.progress("in a new second")
