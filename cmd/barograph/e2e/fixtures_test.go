@@ -25,7 +25,7 @@ var writeFixtures = flag.Bool("fixtures.write", false, "build the releases whose
 
 // A fixture has the data directories of three nodes that were killed, of which the third has missed the last writes, or that of a
 // standalone node. From release 0.3.0 on, they also have downsampled days, pushed groups and a destination of remote write, and
-// come with their backup. fixtures04_test.go and fixtures05_test.go have what later releases add.
+// come with their backup. fixtures04_test.go to fixtures06_test.go have what later releases add.
 type fixture struct {
 	// Answers has the release's responses to requests for samples, by path.
 	Answers map[string]json.RawMessage
@@ -49,6 +49,14 @@ func (s fixtureSource) name() release {
 		return s.release + "-standalone"
 	}
 	return s.release
+}
+
+// String returns the name of the subtest.
+func (s fixtureSource) String() string {
+	if s.standalone {
+		return s.release.version() + "/standalone"
+	}
+	return s.release.version() + "/cluster"
 }
 
 // plan returns nodes like those of the fixture, which have not been started.
@@ -82,6 +90,8 @@ func TestFixturesOfReleases(t *testing.T) {
 		{release: release04, standalone: true},
 		{release: release05},
 		{release: release05, standalone: true},
+		{release: release06},
+		{release: release06, standalone: true},
 	}
 	for _, source := range sources {
 		if _, err := os.Stat(source.name().fixture()); err != nil && *writeFixtures {
@@ -90,7 +100,7 @@ func TestFixturesOfReleases(t *testing.T) {
 	}
 	beside(t)
 	for _, source := range sources {
-		t.Run(string(source.name()), func(t *testing.T) {
+		t.Run(source.String(), func(t *testing.T) {
 			rel := source.release
 			r := source.plan(t, fixtureRetention)
 			source.name().unpack(t, r.dir)
@@ -129,7 +139,10 @@ func TestFixturesOfReleases(t *testing.T) {
 				f.checkStatesOutsideBackups(r)
 			}
 			if rel.since(release05) {
-				r.checkRecordsOf05()
+				r.checkRecordsOf05(rel)
+			}
+			if rel.since(release06) {
+				r.checkRecordsOf06()
 			}
 			require.Regexp(t, `"state":"(sending|failing)"`, ask(t, r.nodes[0].web, "/api/v1/status/remote_write"), "it is enabled, but unreachable")
 			r.allReturn(map[string]int{"sum(batch_rows and timestamp(batch_rows) > time() - 60)": 7})
@@ -194,6 +207,11 @@ func (s fixtureSource) write(t *testing.T) {
 		r.takeOverFrom(former)
 		r.writeOldMonth(begin)
 	}
+	if rel.since(release06) {
+		r.loseWAL()
+		r.writeHistogramRuns(begin)
+		r.deleteSeries(begin)
+	}
 
 	post := func(n *regionNode, path, body string) {
 		status, text := r.send(n, http.MethodPost, path, "text/plain", body)
@@ -249,6 +267,10 @@ func (s fixtureSource) write(t *testing.T) {
 	if rel.since(release05) {
 		exprs = append(exprs, mergedMonthQueries...)
 	}
+	if rel.since(release06) {
+		exprs = append(exprs, deletionQuery)
+		f.addHistogramAnswers(r, begin)
+	}
 	for _, expr := range exprs {
 		path := fmt.Sprintf("/api/v1/query?time=%d&query=%s", begin.Unix(), url.QueryEscape(expr))
 		f.Answers[path] = dataOf(t, r.nodes[0].web, path)
@@ -258,6 +280,9 @@ func (s fixtureSource) write(t *testing.T) {
 		r.backUp(backup)
 	}
 	r.killAll()
+	if rel.since(release06) {
+		r.requireFormatsOf06(begin)
+	}
 
 	text, err := json.Marshal(f)
 	require.NoError(t, err)
