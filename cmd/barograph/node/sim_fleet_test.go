@@ -66,7 +66,7 @@ type simNode struct {
 	names   *nameSet     // records the names that its processes use, unless it is nil
 	touched func(string) // hears of files and folders that processes make on the disk, unless it is nil
 
-	clockOffset atomic.Int64 // how far its clock is ahead in a month
+	clockOffset atomic.Int64 // how far its clock is ahead, if cfg.clock reads it
 
 	stall   diskStall
 	mayExit atomic.Bool  // Otherwise it is a failure if a process calls Config.exit.

@@ -11,9 +11,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"testing"
 	"time"
 
 	"github.com/prometheus/common/model"
+	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/storage/chunk"
@@ -33,15 +35,38 @@ var (
 	mergeDue     = mergingMonth.AddDate(0, 1, 1).Add(agedRawRetention)
 )
 
-// isAged reports whether the month of a seed has tiers, zones and users, and upgrades from release 0.5.0. A few seeds have none
-// of these and upgrade from 0.4.0, because expiry, size limits and empty files have other effects then.
-func isAged(seed uint64) bool { return seed%11 != 5 }
+// isAged reports whether the month of a seed has tiers, zones and users. Those that upgrade from 0.4.0 have none of these, because
+// expiry, size limits and empty files have other effects then.
+func isAged(seed uint64) bool { return startingRelease(seed) != protocol.Release040 }
+
+// startingRelease returns the protocol version from which the month of a seed upgrades. The remainders are chosen so that each of
+// failedMonths keeps the release with which it has failed.
+func startingRelease(seed uint64) uint8 {
+	switch seed % 11 {
+	case 5:
+		return protocol.Release040
+	case 2, 9, 10:
+		return protocol.Release050
+	}
+	return protocol.Release060
+}
+
+func TestFailedMonthsKeepTheirRelease(t *testing.T) {
+	for version, seeds := range map[uint8][]uint64{
+		protocol.Release040: {5, 9201},
+		protocol.Release050: {81059934, 72146747, 72146754},
+	} {
+		for _, seed := range seeds {
+			require.Equal(t, version, startingRelease(seed), "seed %d", seed)
+		}
+	}
+}
 
 // makeAged changes the settings before the first node starts.
 func (m *month) makeAged() {
 	m.aged = newAgedHistory(m.began)
 	m.ledger.onePerSeries = true
-	m.previous = protocol.Release050
+	m.previous = startingRelease(m.seed)
 	m.extraRetention = agedExtraRetention
 	m.settings = nodeSettings{protocol: m.previous, retention: firstRetention + m.extraRetention}
 	m.model.retention = m.settings.retention

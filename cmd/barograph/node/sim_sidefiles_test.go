@@ -1,9 +1,11 @@
 package node
 
 import (
+	"encoding/json"
 	"fmt"
 	"maps"
 	"net/http"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -20,7 +22,7 @@ import (
 
 // sideFiles050 decodes the files in which release 0.5.0 refuses unknown fields, as that release does. Never add a field here:
 // write it only once the upgrade is finalized.
-var sideFiles050 = map[string]func(text []byte) error{
+var sideFiles050 = sideFileDecoders{
 	"doubts.json": decodeAs[struct {
 		Version   upToVersion2
 		At, Epoch int64
@@ -89,6 +91,62 @@ var sideFiles050 = map[string]func(text []byte) error{
 	}],
 }
 
+// sideFiles060 is the same for release 0.6.0. The files that it does not list are as in 0.5.0.
+var sideFiles060 = withFiles(sideFiles050, sideFileDecoders{
+	"fill.json": decodeAs[struct {
+		Version  onlyVersion1
+		Replicas []struct{ Shard, Since uint64 }
+		Before   int64
+		Lost     []struct{ From, To int64 }
+		Within   struct{ Mint, Prefix int64 }
+	}],
+	"addresses": decodeCheckedAs[struct {
+		AdvertiseHost string `json:"advertise_host"`
+		Nodes         map[string]struct{ Gossip, RPC netip.AddrPort }
+	}],
+	"alarms": decodeCheckedAs[[]struct {
+		Name, ID, Node, Receiver, Integration string
+		GroupLabels                           map[string]string
+		Alert                                 struct {
+			Owner, Rule, GeneratorURL          string
+			Labels, Annotations, Before        map[string]string
+			StartsAt, EndsAt, Since, UpdatedAt int64
+			Resolved                           bool
+		}
+	}],
+	"clock-jump": decodeCheckedAs[struct{ Reached, Claimed, Age int64 }],
+	"deletions": decodeCheckedAs[[]struct {
+		Number     uint64
+		Mint, Maxt int64
+		What       json.RawMessage
+	}],
+	"latest-loss": decodeCheckedAs[struct {
+		Noticed  int64
+		Reported struct{ Before, Shards int64 }
+	}],
+	"stamps": decodeCheckedAs[struct {
+		Incarnation int64
+		Restoring   bool
+		Stamps      map[string]struct {
+			Incarnation int64
+			Life, Count uint64
+			Hinted      []string
+		}
+	}],
+})
+
+// sideFilesOf has the decoders of each release, by its protocol version.
+var sideFilesOf = map[uint8]sideFileDecoders{protocol.Release050: sideFiles050, protocol.Release060: sideFiles060}
+
+// sideFileDecoders has a decoder for each file name.
+type sideFileDecoders map[string]func(text []byte) error
+
+func withFiles(earlier, changed sideFileDecoders) sideFileDecoders {
+	all := maps.Clone(earlier)
+	maps.Copy(all, changed)
+	return all
+}
+
 func decodeAs[T any](text []byte) error        { return durable.Decode(text, new(T)) }
 func decodeCheckedAs[T any](text []byte) error { return durable.DecodeChecked(text, 1, new(T)) }
 
@@ -117,13 +175,18 @@ type sideFileGuard struct {
 func (g *sideFileGuard) Rename(from, to string) error {
 	const maxBytes = 16 << 20
 	name := g.PathBase(to)
-	if decode := sideFiles050[name]; decode != nil {
+	for version, decoders := range sideFilesOf {
+		decode := decoders[name]
+		if decode == nil {
+			continue
+		}
+
 		text, err := durable.Read(g.FS, from, maxBytes)
 		if err != nil {
 			return err
 		}
-		if err := decode(text); err != nil && !g.node.gate(protocol.Release060)() {
-			g.fleet.fail("the upgrade is not finalized, but 0.5.0 can't read %s: %v: %s", to, err, text)
+		if err := decode(text); err != nil && !g.node.gate(version+1)() {
+			g.fleet.fail("the upgrade is not finalized, but %s can't read %s: %v: %s", protocol.Release(version), to, err, text)
 		}
 		g.fleet.sideFiles.Store(name, true)
 	}
@@ -132,16 +195,19 @@ func (g *sideFileGuard) Rename(from, to string) error {
 
 func TestSideFilesStayReadable(t *testing.T) {
 	testenv.NoRace(t)
-	runOperations(t, map[string]operation{"on trial": {4, 3, (*simulation).writeEverySideFile}})
+	runOperations(t, map[string]operation{
+		"0.6.0": {4, 3, func(m *simulation) { m.writeEverySideFile(protocol.Release060) }},
+		"0.5.0": {4, 3, func(m *simulation) { m.writeEverySideFile(protocol.Release050) }},
+	})
 }
 
-// writeEverySideFile gives sideFileGuard each of its files to check.
-func (m *simulation) writeEverySideFile() {
+// writeEverySideFile gives sideFileGuard each file of a release to check, during an upgrade from that release.
+func (m *simulation) writeEverySideFile(from uint8) {
 	for i, n := range m.nodes {
 		n.cfg.Cluster.Zone = fmt.Sprint("z", i%3)
 		n.cfg.Cluster.Shards = monthShards
 	}
-	m.restartAs(protocol.Release050, 0)
+	m.restartAs(from, 0)
 	m.fillTwoDays()
 	m.stopEach()
 	m.sideFiles.Clear()
@@ -157,15 +223,18 @@ func (m *simulation) writeEverySideFile() {
 	time.Sleep(overNotice)
 	m.startReady()
 	m.dropOldDay(m.nodes[1], func() {})
+	if from >= protocol.Release060 {
+		m.writeSideFilesOf060()
+	}
 
 	// This file is on the real disk.
 	const savedRoutes = "alertmanager-config"
 	text, err := os.ReadFile(filepath.Join(m.nodes[0].cfg.Storage.Path, savedRoutes))
 	require.NoError(m.t, err)
-	require.NoError(m.t, sideFiles050[savedRoutes](text))
+	require.NoError(m.t, sideFilesOf[from][savedRoutes](text))
 	m.sideFiles.Store(savedRoutes, true)
 
-	for _, name := range slices.Sorted(maps.Keys(sideFiles050)) {
+	for _, name := range slices.Sorted(maps.Keys(sideFilesOf[from])) {
 		written := func() bool {
 			_, ok := m.sideFiles.Load(name)
 			return ok
@@ -173,4 +242,27 @@ func (m *simulation) writeEverySideFile() {
 		require.True(m.t, m.eventually(procedureTimeout, written), "no node has written %s", name)
 	}
 	require.False(m.t, upgradeOf(m.nodes[0]).Finalized)
+}
+
+// writeSideFilesOf060 causes a deletion, a loss that no replica can repair, an alarm and a jump of the clock.
+func (m *simulation) writeSideFilesOf060() {
+	m.admin(m.nodes[0], "delete_series?match[]=none")
+
+	m.stopEach()
+	for _, n := range m.nodes {
+		require.NoError(m.t, deleteWAL(n, nil))
+		n.cfg.clock = func() time.Time { return time.Now().Add(time.Duration(n.clockOffset.Load())) }
+	}
+	m.startServing(m.nodes...)
+	time.Sleep(2 * time.Minute)
+
+	// A single node has no quorum, and sends an alarm for that.
+	for _, n := range m.nodes[1:] {
+		m.stop(n)
+	}
+	time.Sleep(5 * time.Minute)
+
+	// A node ignores a jump for as long as its time is confirmed.
+	m.nodes[0].running().node.clock.Release()
+	m.nodes[0].clockOffset.Store(int64(30 * oneDay))
 }

@@ -16,16 +16,21 @@ import (
 
 func TestUpgradeTrial(t *testing.T) {
 	testenv.NoRace(t)
-	runOperations(t, map[string]operation{
+	operations := map[string]operation{
 		"node down":  {3, 3, (*simulation).trialWithNodeDown},
-		"automatic":  {3, 3, (*simulation).trialEndsAfterADay},
-		"standalone": {1, 1, func(m *simulation) { m.trialOfStandaloneNode(protocol.Release050) }},
 		"from 0.4.0": {1, 1, func(m *simulation) { m.trialOfStandaloneNode(protocol.Release040) }},
-		"new, mixed": {3, 3, (*simulation).newMixedCluster},
-		"converted":  {1, 1, (*simulation).convertedDuringTrial},
-		"recovery":   {3, 3, (*simulation).recoveryDuringTrial},
+		"two trials": {3, 3, (*simulation).upgradeDuringTrial},
 		"new":        {2, 2, (*simulation).newNodesAreFinalized},
-	})
+	}
+	for _, from := range []uint8{protocol.Release060, protocol.Release050} {
+		suffix := " from " + protocol.Release(from)
+		operations["automatic"+suffix] = operation{3, 3, func(m *simulation) { m.trialEndsAfterADay(from) }}
+		operations["standalone"+suffix] = operation{1, 1, func(m *simulation) { m.trialOfStandaloneNode(from) }}
+		operations["new, mixed"+suffix] = operation{3, 3, func(m *simulation) { m.newMixedCluster(from) }}
+		operations["converted"+suffix] = operation{1, 1, func(m *simulation) { m.convertedDuringTrial(from) }}
+		operations["recovery"+suffix] = operation{3, 3, func(m *simulation) { m.recoveryDuringTrial(from) }}
+	}
+	runOperations(t, operations)
 }
 
 // restartAs stops all nodes, lets some time pass, and starts them as a release.
@@ -71,8 +76,8 @@ func (m *simulation) trialWithNodeDown() {
 	}
 }
 
-func (m *simulation) trialEndsAfterADay() {
-	m.restartAs(protocol.Release050, 0)
+func (m *simulation) trialEndsAfterADay(from uint8) {
+	m.restartAs(from, 0)
 	m.restartAs(protocol.Current, 0)
 	due := upgradeOf(m.nodes[0]).FinalizesAt
 	require.WithinDuration(m.t, time.Now().Add(24*time.Hour), due, time.Minute)
@@ -80,11 +85,38 @@ func (m *simulation) trialEndsAfterADay() {
 	m.restartAs(protocol.Current, 24*time.Hour-11*time.Minute)
 	time.Sleep(time.Until(due) - time.Second)
 	for _, n := range m.nodes {
-		require.Equal(m.t, upgrade.Status{Version: "0.5.0", FinalizesAt: due}, upgradeOf(n))
+		require.Equal(m.t, upgrade.Status{Version: protocol.Release(from), FinalizesAt: due}, upgradeOf(n))
 	}
 	time.Sleep(5 * time.Second)
 	for _, n := range m.nodes {
 		require.True(m.t, upgradeOf(n).Finalized)
+	}
+}
+
+// The nodes that still run 0.6.0 finalize the upgrade to that release, unless an upgraded node objects. The trial of this one goes on.
+func (m *simulation) upgradeDuringTrial() {
+	m.restartAs(protocol.Release050, 0)
+	m.restartAs(protocol.Release060, 0)
+	old, upgraded := m.nodes[0], m.nodes[2]
+	restartUpgraded := func(finalize string) {
+		m.stop(upgraded)
+		upgraded.cfg.protocol, upgraded.cfg.Cluster.Finalize = protocol.Current, finalize
+		m.startReady()
+		time.Sleep(15 * time.Second) // A round of gossip.
+	}
+
+	restartUpgraded(config.FinalizeManually)
+	require.Zero(m.t, upgradeOf(old).FinalizesAt)
+	restartUpgraded("")
+	require.NotZero(m.t, upgradeOf(old).FinalizesAt)
+	require.Equal(m.t, "0.5.0", upgradeOf(upgraded).Version)
+
+	m.clusterCommand(upgraded, "finalize", http.StatusUnprocessableEntity)
+	m.clusterCommand(old, "finalize", http.StatusOK)
+	m.restartAs(protocol.Current, 48*time.Hour)
+	for _, n := range m.nodes {
+		require.Equal(m.t, "0.6.0", upgradeOf(n).Version)
+		require.WithinDuration(m.t, time.Now().Add(24*time.Hour), upgradeOf(n).FinalizesAt, time.Minute)
 	}
 }
 
@@ -119,27 +151,27 @@ func (m *simulation) trialOfStandaloneNode(from uint8) {
 }
 
 // A new cluster has the features of its oldest release.
-func (m *simulation) newMixedCluster() {
-	m.nodes[2].cfg.protocol = protocol.Release050
+func (m *simulation) newMixedCluster(from uint8) {
+	m.nodes[2].cfg.protocol = from
 	m.startReady()
-	require.Equal(m.t, upgrade.Status{Version: "0.5.0", WaitingFor: []string{"n2"}}, upgradeOf(m.nodes[0]))
+	require.Equal(m.t, upgrade.Status{Version: protocol.Release(from), WaitingFor: []string{"n2"}}, upgradeOf(m.nodes[0]))
 }
 
 // A standalone node that becomes a cluster keeps its version.
-func (m *simulation) convertedDuringTrial() {
+func (m *simulation) convertedDuringTrial(from uint8) {
 	clustered := m.nodes[0].cfg.Cluster
 	n := m.standaloneNode()
-	m.restartAs(protocol.Release050, 0)
+	m.restartAs(from, 0)
 	m.put(n, time.Now(), 1)
 
 	n.cfg.Cluster = clustered
 	m.restartAs(protocol.Current, 0)
-	require.Equal(m.t, "0.5.0", upgradeOf(n).Version)
+	require.Equal(m.t, protocol.Release(from), upgradeOf(n).Version)
 }
 
-// Raft gets the version back that it has lost. Otherwise a node that joins later would turn the features of 0.5.0 off.
-func (m *simulation) recoveryDuringTrial() {
-	m.restartAs(protocol.Release050, 0)
+// Raft gets the version back that it has lost. Otherwise a node that joins later would turn the features of that release off.
+func (m *simulation) recoveryDuringTrial(from uint8) {
+	m.restartAs(from, 0)
 	m.stopEach()
 	for _, n := range m.nodes {
 		require.NoError(m.t, n.mem.RemoveAll(filepath.Join(n.cfg.Storage.Path, "raft")))
@@ -149,7 +181,7 @@ func (m *simulation) recoveryDuringTrial() {
 	chosen, _ := m.requestRecovery("")
 	m.stop(chosen)
 	m.startReady()
-	require.True(m.t, m.eventually(time.Minute, func() bool { return chosen.member().cluster.Group().Version() == protocol.Release050 }))
+	require.True(m.t, m.eventually(time.Minute, func() bool { return chosen.member().cluster.Group().Version() == from }))
 }
 
 func (m *simulation) newNodesAreFinalized() {
