@@ -22,8 +22,8 @@ var runPods = flag.Bool("pods.run", false, "run TestPods, which takes up to an h
 
 // The release whose chart and image TestPods upgrades.
 const (
-	previousVersion = "0.5.0"
-	previousCommit  = "4e01a52f"
+	previousVersion = "0.6.0"
+	previousCommit  = "7b5bd9df"
 )
 
 // An operator follows the manual on a real kubelet, while a client writes.
