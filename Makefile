@@ -73,15 +73,16 @@ test: go ## run the main tests, or the quick ones of PACKAGES; needs only Go
 test-changed: go ## run the quick, slow and race tests of the packages that differ from the commit SINCE (HEAD)
 	@$(GO) run ./cmd/runtests -short -long -changed='$(or $(SINCE),HEAD)'
 
-test-ci: go ## run the tests that .ci/run adds to `make check test`
-	@$(GO) run ./cmd/runtests -ci -checked='^($(CHECKED))'
+test-ci: go ## run the tests of .ci/run: those of `make test`, all quick ones, and some slow ones
+	@$(GO) run ./cmd/runtests -short -ci -checked='^($(CHECKED))'
 
 check: go fmt-check lint ## check format, lint, types under all build tags, go.mod, import edges, generated docs and the web UI
 	$(GO) run ./cmd/checkcode types
 	@# Only go.mod is compared: the lines of go.sum for tests of dependencies vary with the module proxy.
 	@if $(GO) mod tidy -e -diff 2>/dev/null | sed -n '/^diff current\/go.mod/,/^diff current\/go.sum/p' | grep .; then echo 'run `make tidy`' >&2; exit 1; fi
 	$(GO) mod verify
-	@set -e; for m in $(MODULES); do echo "go vet in $$m"; $(GO) -C $$m vet -tags dist ./...; done
+	@# The linters have vetted cmd/dist.
+	@set -e; for m in $(filter-out cmd/dist,$(MODULES)); do echo "go vet in $$m"; $(GO) -C $$m vet ./...; done
 	$(GO) test -count=1 -vet=off -tags short -run '^($(CHECKED))' $(call tests-of,$(CHECKED))
 	@if command -v npm >/dev/null && $(MAKE) --no-print-directory $(PAGE)/node_modules; then $(MAKE) --no-print-directory page-check; \
 	else echo 'npm or its packages are missing, so the web UI was not checked' >&2; case "$$CI" in true | 1) exit 1;; esac; fi
@@ -191,7 +192,7 @@ failover: go ## kill the process that evaluates rules every 20 s for 5 minutes
 	$(GO) test $(INVARIANTS) -count=1 -timeout 20m -run '^TestRulesOutliveProcesses$$' -v ./cmd/barograph/e2e/ -failover.kills=15 -failover.every=20s -timing
 
 upgrade: go ## upgrade releases 0.2.0 to 0.6.0 under load, one node at a time, and regroup 12 nodes
-	$(GO) test $(INVARIANTS) -count=1 -timeout 40m -run '^Test(RollingUpgrade|RollbackToPreviousRelease)' -v ./cmd/barograph/e2e/ -upgrade.all
+	$(GO) test $(INVARIANTS) -count=1 -timeout 40m -run '^Test(RollingUpgrade|Rollback)' -v ./cmd/barograph/e2e/ -upgrade.all
 	$(GO) test $(INVARIANTS) -count=1 -timeout 40m -run '^TestUpgradeAndRegroup$$' -v ./cmd/barograph/e2e/ -upgrade.nodes=12 $(ARGS)
 
 outage: go ## stop all nodes for 11 minutes while a Prometheus goes on scraping

@@ -26,7 +26,7 @@ func TestEachTestHasATier(t *testing.T) {
 	for _, s := range p.suites {
 		if s.readsManual {
 			ofManual = append(ofManual, s.tests...)
-			t.Log(s.pkg.dir, s.tests)
+			t.Log("these read the manual:", s.pkg.dir, s.tests)
 		}
 	}
 	require.Subset(t, ofManual, []string{"TestReadme", "TestTutorial", "TestBackupManual", "TestDocsOfCommands", "TestManualInImage"})

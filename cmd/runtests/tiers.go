@@ -37,7 +37,7 @@ var ciTests = []choice{
 	{dir: "querier", tests: "Test.*Differential.*|TestDownsampledProperties"},
 
 	{dir: e2eDir, tests: "TestFixturesOfReleases|TestReleasedData|TestReleasedCluster|TestKillUnderLoad"},
-	{dir: e2eDir, tests: "TestRollbackToPreviousRelease|TestZonesAcrossReleases", subtests: "0.6.0"},
+	{dir: e2eDir, tests: "TestRollbackToPreviousRelease|TestQueriesAcrossReleases", subtests: "0.6.0"},
 
 	{dir: "storage", tests: quick, mode: race},
 	{dir: "storage/head", tests: quick, mode: race},

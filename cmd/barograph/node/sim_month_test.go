@@ -68,14 +68,17 @@ func TestMonthOfOperations(t *testing.T) {
 	}
 	if len(seeds) == 0 {
 		t.Parallel()
-		flags := map[string]string{"short": "-month.steps=" + shortMonth}
-		for _, seed := range failedMonths {
-			flags[fmt.Sprint(seed)] = fmt.Sprint("-sim.seed=", seed)
+		flags := map[string][]string{
+			"short":            {"-month.steps=" + shortMonth},
+			"short from 0.5.0": {"-month.steps=" + shortMonth, "-sim.seed=9"},
 		}
-		for name, arg := range flags {
+		for _, seed := range failedMonths {
+			flags[fmt.Sprint(seed)] = []string{fmt.Sprint("-sim.seed=", seed)}
+		}
+		for name, args := range flags {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
-				apart(t, "TestMonthOfOperations", monthLimit, arg)
+				apart(t, "TestMonthOfOperations", monthLimit, args...)
 			})
 		}
 		return

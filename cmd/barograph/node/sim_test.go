@@ -90,11 +90,13 @@ func simulate(t *testing.T, name string, first uint64, limit time.Duration) {
 	}
 }
 
-// apart runs a test in a process of its own, with a flag, for so long at most. Such tests run beside each other: each keeps one processor busy.
-func apart(t *testing.T, name string, limit time.Duration, flag string) {
+// apart runs a test in a process of its own, with flags, for so long at most. Such tests run beside each other: each keeps one processor busy.
+func apart(t *testing.T, name string, limit time.Duration, flags ...string) {
 	t.Helper()
 	testenv.Slow(t)
-	cmd := exec.Command(os.Args[0], "-test.run=^"+name+"$", "-test.v", fmt.Sprint("-test.timeout=", limit), flag)
+	cmd := exec.Command(os.Args[0], "-test.run=^"+name+"$", "-test.v", fmt.Sprint("-test.timeout=", limit))
+	cmd.Args = append(cmd.Args, flags...)
+	flag := strings.Join(flags, " ")
 	// Nodes normally save memory by collecting garbage often, which takes a fifth of the CPU time of a simulation. The
 	// caller has already decided whether the test runs under the race detector.
 	cmd.Env = slices.Concat([]string{"GOGC=400"}, os.Environ(), []string{"BAROGRAPH_TEST_RACE=all"})
