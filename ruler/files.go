@@ -9,7 +9,6 @@ import (
 
 	"github.com/barograph-db/barograph/ruler/ledger"
 	"github.com/barograph-db/barograph/ruler/rules"
-	"github.com/barograph-db/barograph/storage/backoff"
 )
 
 // digest identifies a set of rule files.
@@ -38,53 +37,73 @@ func digest(files []rules.Source) string {
 // refusedFor is the time before rejected files are proposed again.
 const refusedFor = time.Minute
 
-// upgradeInterval is how often a node with global rule files checks whether all nodes have been upgraded.
-const upgradeInterval = time.Second
+// heldInterval is how often a node checks whether files that it holds back may take effect.
+const heldInterval = time.Second
 
-// tellFiles proposes this node's rule files whenever they differ from its last proposal. Global files are held back until all
-// nodes know global groups.
-func (r *Ruler) tellFiles(ctx context.Context) {
-	warned := false
-	for {
-		wait := time.Duration(0) // 0 waits for a change
-		for failures := 1; ; failures++ {
-			view, _ := r.opts.Ledger.View()
-			s := r.settings.Load()
-			localOnly := false
-			if view.Digests[r.opts.Self] != s.digest && !r.knowsGlobal() {
-				if s, localOnly = s.withoutGlobal(); localOnly {
-					wait = upgradeInterval
-				}
-			}
-			if localOnly && !warned && r.isTold(view, r.opts.Clock.Now().UnixMilli()) {
-				warned = true
-				r.opts.Logger.Warn("Global rules are not evaluated until all nodes of the cluster are upgraded")
-			}
-			if view.Digests[r.opts.Self] == s.digest {
-				break
-			}
-			c := filesCommand(r.opts.Self, s)
-			c.Files.LocalOnly = localOnly
-			c.Files.Keep = r.opts.Ledger.Writes() >= ledger.OutagesVersion
-			_, err := r.change(ctx, c)
-			if err == nil {
-				r.opts.Logger.Info("Applied changed rule files", "files", len(s.Files))
-				break
-			}
-			var refused *ledger.RefusedError
-			if errors.As(err, &refused) && (!localOnly || !r.knowsGlobal()) {
-				r.opts.Logger.Error("Changed rule files were rejected; the previous rules stay in force. Retrying in a minute", "err", err)
-				wait = refusedFor
-				break
-			}
-			if !backoff.Sleep(ctx, retryBackoff.Delay(failures)) {
-				return
-			}
-		}
-		if !r.awaitFiles(ctx, wait) {
-			return
-		}
+// proposeFiles proposes this node's rule files whenever they differ from its last proposal, until ctx ends.
+func (r *Ruler) proposeFiles(ctx context.Context) {
+	p := &filesProposer{Ruler: r}
+	for r.awaitFiles(ctx, p.step(ctx)) {
 	}
+}
+
+// filesProposer is the state of proposeFiles.
+type filesProposer struct {
+	*Ruler
+	failures     int       // of proposals, in a row
+	warnedGlobal bool      // The wait of global rules has been logged.
+	warnedHeld   *settings // the last ones that were logged as held back
+}
+
+// step proposes the files if that is due. It returns the time until the next step, or 0 if only a reload calls for one.
+func (p *filesProposer) step(ctx context.Context) (wait time.Duration) {
+	view, _ := p.opts.Ledger.View()
+	loaded, proposed := p.settings.Load(), view.Digests[p.opts.Self]
+
+	// Global files wait until all nodes know global groups.
+	s, localOnly := loaded, false
+	if proposed != s.digest && !p.knowsGlobal() {
+		s, localOnly = s.withoutGlobal()
+	}
+	if localOnly {
+		wait = heldInterval
+	}
+	if localOnly && !p.warnedGlobal && p.isTold(view, p.opts.Clock.Now().UnixMilli()) {
+		p.warnedGlobal = true
+		p.opts.Logger.Warn("Global rules are not evaluated until all nodes of the cluster are upgraded")
+	}
+
+	if proposed == s.digest {
+		if !p.hasCaughtUp(view) { // A later proposal may still turn up.
+			return heldInterval
+		}
+		return wait
+	}
+	if ok, lacking := p.mayApply(view, loaded); !ok {
+		if len(lacking) > 0 && p.warnedHeld != loaded {
+			p.warnedHeld = loaded
+			p.opts.Logger.Warn("The rule files of this node would remove groups; they are held back until most nodes have them",
+				"groups", len(lacking), "first", lacking[0])
+		}
+		return heldInterval
+	}
+
+	c := filesCommand(p.opts.Self, s)
+	c.Files.LocalOnly = localOnly
+	c.Files.Keep = p.knowsOutages()
+	_, err := p.change(ctx, c)
+	_, refused := errors.AsType[*ledger.RefusedError](err)
+	switch {
+	case err == nil:
+		p.failures = 0
+		p.opts.Logger.Info("Applied changed rule files", "files", len(s.Files))
+		return wait
+	case refused && (!localOnly || !p.knowsGlobal()):
+		p.opts.Logger.Error("Changed rule files were rejected; the previous rules stay in force. Retrying in a minute", "err", err)
+		return refusedFor
+	}
+	p.failures++
+	return retryBackoff.Delay(p.failures)
 }
 
 // awaitFiles waits for a change of the settings, for at most that long if it is not 0. It returns false when ctx has ended.
@@ -105,11 +124,15 @@ func (r *Ruler) awaitFiles(ctx context.Context, most time.Duration) bool {
 }
 
 func filesCommand(self string, s *settings) *ledger.Command {
-	f := &ledger.Files{Node: self, Digest: s.digest}
-	for _, src := range s.Files {
-		for _, g := range src.Groups {
-			f.Groups = append(f.Groups, ledger.Source{Namespace: src.Path, Name: g.Name, YAML: g.YAML, Mode: src.Mode})
+	return &ledger.Command{Files: &ledger.Files{Node: self, Digest: s.digest, Groups: s.groups()}}
+}
+
+// groups returns the groups of all files.
+func (s *settings) groups() (all []ledger.Source) {
+	for _, file := range s.Files {
+		for _, g := range file.Groups {
+			all = append(all, ledger.Source{Namespace: file.Path, Name: g.Name, YAML: g.YAML, Mode: file.Mode})
 		}
 	}
-	return &ledger.Command{Files: f}
+	return all
 }

@@ -80,6 +80,9 @@ type Options struct {
 	// Notify queues alerts for the Alertmanagers. It must not block.
 	Notify func([]Notice)
 
+	// Rollout is nil on a single node, whose files always take effect.
+	Rollout Rollout
+
 	// Log records the samples that arrive at this node; nil if none do.
 	Log *arrival.Log
 	// Arrivals returns the other nodes' reports about samples with timestamps in (from, to], and whether all nodes have

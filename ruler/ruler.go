@@ -12,6 +12,7 @@ import (
 
 	"github.com/barograph-db/barograph/ruler/alert"
 	"github.com/barograph-db/barograph/ruler/ledger"
+	"github.com/barograph-db/barograph/ruler/rollout"
 	"github.com/barograph-db/barograph/ruler/rules"
 )
 
@@ -27,6 +28,7 @@ type Ruler struct {
 	proposals          chan proposal
 	settings           atomic.Pointer[settings]
 	writers            atomic.Pointer[writers] // see globalWriters
+	isRunning          atomic.Bool
 	// Capacity 1: the settings have changed.
 	applied, filesApplied chan struct{}
 
@@ -38,7 +40,9 @@ type Ruler struct {
 // settings in force, identified by their pointer.
 type settings struct {
 	Settings
-	digest string // of the files
+	digest  string // of the files
+	summary rollout.Set
+	absent  *sync.Map // see absentNodes
 }
 
 // text identifies a version of a group's text.
@@ -75,7 +79,15 @@ func New(opts Options, s Settings) (*Ruler, error) {
 func (r *Ruler) Apply(s Settings) {
 	s.Rules.EnsureDefaults()
 	s.Files = slices.Clone(s.Files) // The caller may reuse its list.
-	r.settings.Store(&settings{Settings: s, digest: digest(s.Files)})
+	next := &settings{Settings: s, digest: digest(s.Files), absent: r.absentNodes()}
+	next.summary = rollout.Summarize(next.groups())
+	if r.opts.Rollout != nil {
+		if err := r.opts.Rollout.Publish(next.summary); err != nil {
+			r.opts.Logger.Warn("Could not tell the other nodes about the rule files; reload to try again", "err", err)
+		}
+	}
+
+	r.settings.Store(next)
 	for _, c := range []chan struct{}{r.applied, r.filesApplied} {
 		select {
 		case c <- struct{}{}:
@@ -86,9 +98,10 @@ func (r *Ruler) Apply(s Settings) {
 
 // Run evaluates this node's groups, and assigns groups to nodes while it leads, until ctx ends.
 func (r *Ruler) Run(ctx context.Context) error {
+	r.isRunning.Store(true)
 	var parts sync.WaitGroup
 	parts.Go(func() { r.agree(ctx) })
-	parts.Go(func() { r.tellFiles(ctx) })
+	parts.Go(func() { r.proposeFiles(ctx) })
 	parts.Go(func() { r.lead(ctx) })
 	parts.Go(func() { r.endSeries(ctx) })
 	r.follow(ctx)

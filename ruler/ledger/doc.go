@@ -22,7 +22,7 @@
 //
 // Rule files are rolled out to nodes one by one, and a restarted node may still have the old ones. So a node proposes its
 // files only if they differ from its last proposal, whose digest is in the ledger. The files that changed last are in force.
-// All nodes should have the same files.
+// All nodes should have the same files. Package rollout decides when a node may propose files that remove a group.
 //
 // # Identity
 //

@@ -178,6 +178,13 @@ func (n *Node) serveReload(w http.ResponseWriter, r *http.Request) {
 	audit.NameChangedUsers(r.Context(), changed)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
+		return
+	}
+	if rules := n.ruling.Load(); rules != nil {
+		if held := rules.HeldFiles(); held != "" {
+			w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+			fmt.Fprintln(w, held)
+		}
 	}
 }
 

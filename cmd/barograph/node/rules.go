@@ -19,6 +19,7 @@ import (
 	"github.com/barograph-db/barograph/ruler/assign"
 	"github.com/barograph-db/barograph/ruler/ledger"
 	"github.com/barograph-db/barograph/ruler/notify"
+	"github.com/barograph-db/barograph/ruler/rollout"
 	userscope "github.com/barograph-db/barograph/storage/scope"
 )
 
@@ -55,6 +56,8 @@ func (s *stack) openRules(*scope) (err error) {
 		opts.OtherSite = func() ruler.OtherSite { return ruler.OtherSite(s.site.Load().Coverage()) }
 	}
 	if s.member != nil {
+		publishes := func(id placement.NodeID) bool { return s.member.cluster.Supports(id, protocol.RuleFileVotes) }
+		opts.Rollout = rollout.Gossip{Peers: s.peers, Publishes: publishes}
 		if r.former, err = s.formerStates(s.peers.Self()); err != nil {
 			return err
 		}

@@ -21,14 +21,15 @@ type checker struct {
 	starvation    starvation
 
 	// The remaining fields are costly to compute, and are kept until the next tick.
-	fresh        bool
-	metrics      metricHistory
-	failingRules []Rule
-	paused       []string
-	targets      int // see nodeState
-	failure      string
-	overlaps     int
-	overlap      string
+	fresh              bool
+	metrics            metricHistory
+	failingRules       []Rule
+	paused             []string
+	differingRuleFiles []string
+	targets            int // see nodeState
+	failure            string
+	overlaps           int
+	overlap            string
 }
 
 // check updates this node's conditions and the list.
@@ -39,6 +40,7 @@ func (c *checker) check(now time.Time) {
 			c.opts.Logger.Debug("Could not read all metrics of this node", "err", err)
 		}
 		c.failingRules, c.paused = c.rules.Load().failing(), c.rules.Load().paused()
+		c.differingRuleFiles = c.rules.Load().differingFiles()
 		c.targets, c.failure = c.failingTargets()
 		if g := c.gateway.Load(); g != nil {
 			c.overlaps, c.overlap = g.Overlaps()
@@ -132,6 +134,7 @@ func absolute(path string) string {
 func (c *checker) known(now time.Time, own []cluster.HealthCondition) Known {
 	o, m := &c.opts, c.member.Load()
 	k := Known{Status: c.status(), Standalone: o.Flags.Cluster.Name == "", Admin: o.Flags.Web.EnableAdminAPI, Rules: c.failingRules, Paused: c.paused, Now: now, Started: o.Started}
+	k.DifferingRuleFiles = c.differingRuleFiles
 	k.RemoteWrite = c.remoteWrite()
 	k.Replay = c.Replay()
 	k.StorageLoss = c.storageLoss()

@@ -75,6 +75,8 @@ type Known struct {
 	Rules []Rule
 	// Paused has the owner of each rule group that is paused, in order.
 	Paused []string
+	// DifferingRuleFiles has the names of the nodes whose rule files are not in force.
+	DifferingRuleFiles []string
 	// Now is the current time, and Started the start of this node. If Now is zero, the lag of a standby is not checked.
 	Now, Started time.Time
 	// FollowInterval is barograph.follow.every.
@@ -209,6 +211,7 @@ var kinds = []kind{
 	{"connections-refused", Warning, 0, 0},
 	{"deltas-omitted", Warning, 0, 0},
 	{"rules-slow", Warning, 0, 0},
+	{ruleFilesDiffer, Warning, 2 * time.Minute, 0},
 	{"rules-paused", Warning, 0, 0},
 	{"outbox-fills", Warning, 0, soon},
 	{"outbox-given-up", Warning, 0, 0},
@@ -256,6 +259,7 @@ func List(k Known) []Problem {
 	l.access()
 	l.rules()
 	l.pausedRules()
+	l.ruleFiles()
 	l.discoveries()
 	l.regions()
 	l.standby()

@@ -1,0 +1,77 @@
+package rollout
+
+import (
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/barograph-db/barograph/ruler/ledger"
+)
+
+// Set summarizes the groups of some rule files, whatever their paths and their order. It is zero if there are none.
+type Set struct {
+	// Names is a digest of the names of the groups, and Texts one of their definitions.
+	Names, Texts uint64
+}
+
+// Summarize returns the Set of some groups.
+func Summarize(groups []ledger.Source) Set {
+	var s Set
+	for _, g := range groups {
+		s.Names += xxhash.Sum64String(g.Name)
+		s.Texts += xxhash.Sum64String(string(g.Mode) + "\n" + g.YAML)
+	}
+	return s
+}
+
+// Lacking returns the names of the current groups that are not among the next ones. Several files may have a group of one name.
+func Lacking(current, next []ledger.Source) (names []string) {
+	available := map[string]int{}
+	for _, g := range next {
+		available[g.Name]++
+	}
+	for _, g := range current {
+		available[g.Name]--
+		if available[g.Name] < 0 {
+			names = append(names, g.Name)
+		}
+	}
+	return names
+}
+
+// Node is a member of the cluster.
+type Node struct {
+	ID, Name string
+	Alive    bool
+	// Files is nil if they are unknown, as with releases before 0.7.0.
+	Files *Set
+}
+
+// HasFiles reports whether the node has rule files, or had some when it last changed the ledger. Other nodes have no vote.
+func (n Node) HasFiles(view *ledger.View) bool {
+	return n.Files != nil && *n.Files != Set{} || view.Digests[n.ID] != ""
+}
+
+// Wins reports whether more live voters have the groups of a candidate than have any other groups.
+//
+// Beating the set in force is not enough, since the node that has just lost its files may have been the only one with the latest
+// edit. A dead voter still counts against the candidate, so that a death never decides the vote.
+func Wins(candidate, inForce Set, voters []Node) bool {
+	support := 0
+	others := map[uint64]int{}
+	for _, n := range voters {
+		switch {
+		case n.Files == nil:
+			others[inForce.Names]++
+		case n.Files.Names != candidate.Names:
+			others[n.Files.Names]++
+		case n.Alive:
+			support++
+		}
+	}
+
+	for _, votes := range others {
+		if votes >= support {
+			return false
+		}
+	}
+	return support > 0
+}
