@@ -30,7 +30,7 @@ import (
 //	         | hash u64 | text | zeros to slotSize
 //	state    0 empty, 1 running, 2 suspect
 //
-// All numbers are little endian. A slot with a wrong checksum counts as empty. The first slots are those of the gate,
+// All numbers are little endian. A slot with a wrong checksum counts as empty. The first slots are those of the gates,
 // and the others have suspects of earlier crashes.
 type activeFile struct {
 	mu struct {
@@ -48,7 +48,7 @@ const (
 	slotHeader    = 24
 	maxSlots      = 4096
 	maxSuspects   = 256
-	maxActiveFile = (1 + maxSlots + maxSuspects) * slotSize
+	maxActiveFile = (1 + maxSlots + 2*maxRuleSlots + maxSuspects) * slotSize
 
 	stateRunning = 1
 	stateSuspect = 2

@@ -12,9 +12,9 @@ import (
 // waiting. They share memory, metrics and the list of running queries. It has no cache, and must not be closed.
 func (e *Engine) Apart() *Engine {
 	a := e.share()
-	a.gate = newGate(e.opts.MaxConcurrency, e.opts.MaxQueued, e.metrics)
-	a.lookups = newGate(e.opts.MaxConcurrency, e.opts.MaxQueued, e.metrics)
-	a.served = newGate(e.opts.MaxConcurrency, e.opts.MaxQueued, e.metrics)
+	a.gate = newGates(&e.opts, e.metrics)
+	a.lookups = newGates(&e.opts, e.metrics)
+	a.served = newGates(&e.opts, e.metrics)
 	return a
 }
 

@@ -10,11 +10,29 @@ import (
 // pool has the bytes that all requests of the node hold together, and their limit.
 type pool struct {
 	max     int64
+	reserve int64 // the part of max that only cheap rule groups may take
 	metrics *metrics
 	used    atomic.Int64
 	// released is the sum of all bytes that were given back.
 	released atomic.Int64
 	waitlist *waitlist
+}
+
+// reserveOf returns pool.reserve: a sixteenth of the memory, as far as that leaves room for a user's largest query.
+func reserveOf(o *Options) int64 {
+	if o.RuleConcurrency == 0 {
+		return 0
+	}
+	spare := o.MaxBytes - o.MaxQueryBytes
+	return min(o.MaxBytes/16, max(0, max(0, spare)-o.MaxQueryBytes/shareRatio-1))
+}
+
+// limitFor returns how full the requests of a consumer, which may be nil, can make the pool.
+func (p *pool) limitFor(c *consumer) int64 {
+	if c.isCheap() {
+		return p.max
+	}
+	return p.max - p.reserve
 }
 
 // countRejection counts a request that has failed for lack of shared memory.
@@ -70,7 +88,8 @@ func (a *Account) Take(n int64, what string) error {
 
 	p := a.pool
 	after := a.add(n)
-	free := p.max - after.node
+	limit := p.limitFor(a.consumer)
+	free := limit - after.node
 	inShare := withinShare(after.consumer, free)
 	if free >= 0 && inShare && (a.execution == nil || p.waitlist.allows(a.execution, after.query, free)) {
 		return nil
@@ -80,7 +99,7 @@ func (a *Account) Take(n int64, what string) error {
 
 	// Rules without an owner have a share too, but it is no user's quota.
 	isUser := a.consumer != nil && a.consumer.user != ""
-	quota := isUser && (free >= 0 && !inShare || !a.consumer.fits(after.consumer, p.max))
+	quota := isUser && (free >= 0 && !inShare || !a.consumer.fits(after.consumer, limit))
 	text := "all queries of this node together exceed their memory limit while reading %s"
 	if quota {
 		text = "the queries of this user together exceed its share of the node's memory limit while reading %s"

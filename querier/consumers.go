@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
+	"github.com/barograph-db/barograph/querier/leaf"
 	"github.com/barograph-db/barograph/storage/scope"
 )
 
@@ -26,7 +27,11 @@ type consumer struct {
 type consumerKey struct {
 	user  string // empty for rules without an owner
 	rules bool
+	// cheap sets cheap rule groups apart, so that the expensive ones of their owner can't use up their share.
+	cheap bool
 }
+
+func (c *consumer) isCheap() bool { return c != nil && c.cheap }
 
 // shareRatio limits what one consumer may hold of a queue or of the memory to this multiple of what remains free. The first
 // one to take all it can gets three quarters, the next one three quarters of the rest, and so on.
@@ -63,7 +68,7 @@ func (c *consumer) observe(took time.Duration) {
 	}
 }
 
-// consumers has the consumers that have been active since the node started, so at most two for each user.
+// consumers has the consumers that have been active since the node started, so at most three for each user.
 type consumers struct {
 	all sync.Map // of *consumer by consumerKey
 
@@ -107,7 +112,7 @@ func newConsumers(reg prometheus.Registerer) *consumers {
 
 // of returns the consumer of a request, or nil if it has no user and is not that of a rule.
 func (cs *consumers) of(ctx context.Context) *consumer {
-	key := consumerKey{rules: askerOf(ctx).Rule}
+	key := consumerKey{rules: askerOf(ctx).Rule, cheap: leaf.IsForCheapRule(ctx)}
 	if u := scope.UserOf(ctx); u != nil {
 		key.user = u.Name
 	} else if !key.rules {
@@ -137,9 +142,13 @@ func (cs *consumers) Describe(to chan<- *prometheus.Desc) { cs.held.Describe(to)
 
 // Collect implements prometheus.Collector for the memory, which changes too often to update a gauge each time.
 func (cs *consumers) Collect(to chan<- prometheus.Metric) {
+	held := map[prometheus.Gauge]int64{} // All rules of an owner share a gauge.
 	for _, v := range cs.all.Range {
 		c := v.(*consumer)
-		c.held.Set(float64(c.bytes.Load()))
+		held[c.held] += c.bytes.Load()
+	}
+	for gauge, bytes := range held {
+		gauge.Set(float64(bytes))
 	}
 	cs.held.Collect(to)
 }

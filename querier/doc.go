@@ -69,6 +69,7 @@
 // Errors, warnings and explanations name no nodes if the user has a scope (Conceal).
 //
 // Users take turns in the queues (gate.go), and none can fill a queue or use up the memory (consumers.go).
+// Rules have queues of their own (gates.go), and cheap rule groups a reserve of memory (budget.go).
 //
 // All exported methods of Engine may be called concurrently.
 package querier

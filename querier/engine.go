@@ -43,10 +43,10 @@ type Engine struct {
 	forks   *atomic.Int64 // operands that are being evaluated beside another one of their query
 	memory  *pool
 	helpers *eval.Helpers
-	gate    *gate // for queries
-	lookups *gate // for all other requests that read
-	served  *gate // for requests of other nodes
-	merges  *gate // for requests of other nodes that read from further nodes
+	gate    *gates // for queries
+	lookups *gates // for all other requests that read
+	served  *gates // for requests of other nodes
+	merges  *gates // for requests of other nodes that read from further nodes
 	watch   *watch
 	running *running
 	active  *activeFile
@@ -81,13 +81,13 @@ func New(store leaf.Store, opts Options) (*Engine, error) {
 	if opts.CacheBytes > 0 {
 		e.results = cache.New(opts.CacheBytes, opts.Registerer)
 	}
-	e.memory = &pool{max: opts.MaxBytes, metrics: e.metrics, waitlist: newWaitlist(&opts)}
+	e.memory = &pool{max: opts.MaxBytes, reserve: reserveOf(&opts), metrics: e.metrics, waitlist: newWaitlist(&opts)}
 	e.watch = newWatch(opts.MaxMemory, e.metrics)
 	e.running, e.helpers = newRunning(), &eval.Helpers{}
-	e.gate = newGate(opts.MaxConcurrency, opts.MaxQueued, e.metrics)
-	e.lookups = newGate(opts.MaxConcurrency, opts.MaxQueued, e.metrics)
-	e.served = newGate(opts.MaxConcurrency, opts.MaxQueued, e.metrics)
-	e.merges = newGate(opts.MaxConcurrency, opts.MaxQueued, e.metrics)
+	e.gate = newGates(&opts, e.metrics)
+	e.lookups = newGates(&opts, e.metrics)
+	e.served = newGates(&opts, e.metrics)
+	e.merges = newGates(&opts, e.metrics)
 	if opts.Cluster.Placement != nil {
 		e.local = leaf.Holding(e.local, opts.Cluster.holds)
 	}
@@ -111,7 +111,7 @@ func New(store leaf.Store, opts Options) (*Engine, error) {
 		UseStartTimestamps:       opts.has(featureStartTimes),
 		Parser:                   e.parser,
 	})
-	active, err := openActiveFile(opts.ActiveQueries, opts.MaxConcurrency, time.Now())
+	active, err := openActiveFile(opts.ActiveQueries, e.gate.slots(), time.Now())
 	if err != nil {
 		return nil, err
 	}

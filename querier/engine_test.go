@@ -200,7 +200,7 @@ func TestGate(t *testing.T) {
 		wg.Go(func() { errs[i] = ask(QueryOptions{}) })
 	}
 	<-entered
-	require.Eventually(t, func() bool { return e.gate.queued.Load() == 1 }, time.Minute, time.Millisecond)
+	require.Eventually(t, func() bool { return e.gate.queued() == 1 }, time.Minute, time.Millisecond)
 	requireLimit(t, ask(QueryOptions{}), TooMany, limitQueued)
 	leave <- struct{}{}
 	<-entered

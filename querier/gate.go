@@ -16,8 +16,8 @@ import (
 // fewest running queries, and lanes with equally many take turns. The last free slot only goes to a consumer that has no
 // other, so that a user who floods the node delays nobody else.
 //
-// Clients without a user share one lane, which may take all slots and the whole queue. So that they cannot shut out the rules
-// without an owner, those may wait even if the queue is full, up to its length.
+// Clients without a user share one lane, which may take all slots and the whole queue. Rules without an owner are not
+// limited to a share of the queue: they may wait even if the queue is full, up to its length.
 type gate struct {
 	slots     int
 	maxQueued int64
@@ -204,14 +204,14 @@ func (g *gate) running() int {
 // has the time limit of a query. The caller must call done.
 func (e *Engine) Turn(ctx context.Context) (_ context.Context, done func(), err error) {
 	ctx, cancel := context.WithTimeout(ctx, e.opts.Timeout)
-	slot, err := e.lookups.enter(ctx)
+	_, leave, err := e.lookups.enter(ctx)
 	if err != nil {
 		cancel()
 		return nil, nil, e.explain(err)
 	}
 	return ctx, func() {
 		cancel()
-		e.lookups.leave(slot)
+		leave()
 	}, nil
 }
 

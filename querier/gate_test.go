@@ -47,14 +47,14 @@ func (v *visitor) become(state string) {
 func inCrowd(t *testing.T, slots, queue int, test func(*crowd)) {
 	bubble.Test(t, func(t *testing.T) {
 		e := newTestEngine(t, &fakeStore{}, Options{MaxConcurrency: slots, MaxQueued: queue})
-		c := &crowd{t: t, gate: e.gate, limits: map[string]int{}}
+		c := &crowd{t: t, gate: e.gate.clients, limits: map[string]int{}}
 		test(c)
 		for running := c.in("running"); running != ""; running = c.in("running") {
 			c.finish(strings.Fields(running)[0])
 		}
 		require.Empty(t, c.in("waiting"))
-		require.Zero(t, e.gate.queued.Load())
-		require.LessOrEqual(t, len(e.gate.mu.lanes), 1, "only the lane without a user is kept")
+		require.Zero(t, e.gate.queued())
+		require.LessOrEqual(t, len(e.gate.clients.mu.lanes), 1, "only the lane without a user is kept")
 	})
 }
 

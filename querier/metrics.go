@@ -38,7 +38,7 @@ func newMetrics(reg prometheus.Registerer, e *Engine) *metrics {
 	f.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "barograph_querier_queued_queries",
 		Help: "Queries in the queue.",
-	}, func() float64 { return float64(e.gate.queued.Load()) })
+	}, func() float64 { return float64(e.gate.queued()) })
 	f.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "barograph_querier_running_lookups",
 		Help: "Requests for series, labels and other metadata that are in progress.",
@@ -46,7 +46,7 @@ func newMetrics(reg prometheus.Registerer, e *Engine) *metrics {
 	f.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "barograph_querier_queued_lookups",
 		Help: "Requests for series, labels and other metadata in the queue.",
-	}, func() float64 { return float64(e.lookups.queued.Load()) })
+	}, func() float64 { return float64(e.lookups.queued()) })
 	f.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "barograph_querier_held_bytes",
 		Help: "Memory held by queries; limited by query.max_bytes.",

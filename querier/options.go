@@ -41,6 +41,9 @@ type Options struct {
 	// MaxConcurrency is how many queries run at the same time. The default is twice the number of cores, and at least
 	// 4: more would not be faster, and would delay writes.
 	MaxConcurrency int
+	// RuleConcurrency is how many rule groups the node evaluates at the same time. Their queries don't count towards
+	// MaxConcurrency. If it is 0, rules have as many slots as clients, and no memory is reserved for them.
+	RuleConcurrency int `yaml:"-"`
 	// MaxQueued is how many queries wait in the queue; more are rejected. Default 200.
 	MaxQueued int
 

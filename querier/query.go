@@ -86,7 +86,7 @@ func (q *query) exec(ctx context.Context, own *job) *promql.Result {
 func (q *query) admit(ctx context.Context, own *job) (leave func(), err error) {
 	e := q.engine
 	own.turn.Store(false)
-	slot, err := e.gate.enter(ctx)
+	slot, leaveGate, err := e.gate.enter(ctx)
 	q.waited = time.Since(own.began)
 	if err != nil {
 		return nil, e.explain(because(ctx, err))
@@ -96,7 +96,7 @@ func (q *query) admit(ctx context.Context, own *job) (leave func(), err error) {
 	e.active.begin(slot, q.recorded(), time.Now())
 	return func() {
 		e.active.end(slot)
-		e.gate.leave(slot)
+		leaveGate()
 	}, nil
 }
 

@@ -29,7 +29,7 @@ func (e *Engine) Server() *wire.Server {
 // serving implements the limits for requests of other nodes.
 type serving struct {
 	engine *Engine
-	queue  *gate
+	queue  *gates
 }
 
 // servedName describes the request of another node in errors about too many bytes.
@@ -40,14 +40,14 @@ func (s serving) Admit(ctx context.Context) (context.Context, *wire.Admission, e
 	e := s.engine
 	own := &job{began: time.Now(), account: e.account(ctx)}
 	ctx = e.running.enter(ctx, own)
-	slot, err := s.queue.enter(ctx)
+	_, leave, err := s.queue.enter(ctx)
 	if err != nil {
 		e.running.leave(own)
 		return ctx, nil, e.explain(because(ctx, err))
 	}
 	own.turn.Store(true)
 	account := own.account
-	worked := sync.OnceFunc(func() { s.queue.leave(slot) })
+	worked := sync.OnceFunc(leave)
 	return ctx, &wire.Admission{
 		Take:     func(n int64) error { return account.Take(n, servedName) },
 		Matchers: e.compiler(own),

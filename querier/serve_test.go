@@ -134,10 +134,12 @@ type ruleStore struct {
 	queriertest.Mem
 	engine *querier.Engine
 	rule   bool
+	cheap  bool
 }
 
 func (s *ruleStore) Select(ctx context.Context, sel series.Selector) (chunk.SeriesSet, error) {
 	s.rule = s.engine.Running()[0].Rule
+	s.cheap = leaf.IsForCheapRule(ctx)
 	return s.Mem.Select(ctx, sel)
 }
 
@@ -157,6 +159,14 @@ func TestRulesAreMarkedOnOtherNodes(t *testing.T) {
 			require.NoError(t, set.Close())
 			n.Wait()
 			require.Equal(t, rule && upgraded, store.rule)
+			require.False(t, store.cheap)
+
+			remote.ReadsCheapMarks = remote.ReadsMarks
+			set, err = remote.Select(leaf.ForCheapRule(t.Context()), series.Selector{Maxt: math.MaxInt64})
+			require.NoError(t, err)
+			require.NoError(t, set.Close())
+			n.Wait()
+			require.Equal(t, upgraded, store.cheap)
 		}
 	}
 	require.NoError(t, e.Close())

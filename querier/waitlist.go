@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// waitlist has the queries that have run out of shared memory, until they end: those of rules first, and then the oldest.
+// waitlist has the queries that have run out of shared memory, until they end: those of cheap rule groups first, then
+// those of other rules, and then the oldest.
 //
 // Queries that waited while holding memory or a slot could block each other, so they release everything and start again. That
 // alone would let them collide forever. So each one claims twice what it had reached, and starts when that much is free. A
@@ -48,6 +49,9 @@ func newWaitlist(o *Options) *waitlist {
 func (x *execution) outranks(other *execution) bool {
 	if x.job.asker.Rule != other.job.asker.Rule {
 		return x.job.asker.Rule
+	}
+	if x.consumer.isCheap() != other.consumer.isCheap() {
+		return x.consumer.isCheap()
 	}
 	return int64(x.job.number-other.job.number) < 0 // The numbers may wrap around.
 }
@@ -114,11 +118,12 @@ func (w *waitlist) allows(x *execution, held, free int64) bool {
 // fit, if too many are waiting, or when ctx ends.
 func (e *Engine) awaitMemory(ctx context.Context, x *execution, need int64) bool {
 	p := e.memory
+	limit := p.limitFor(x.consumer)
 	alone := need
 	if request := AccountOf(ctx); request != nil {
 		alone += request.used.Load()
 	}
-	if !x.consumer.fits(alone, p.max) || !p.waitlist.join(x) {
+	if !x.consumer.fits(alone, limit) || !p.waitlist.join(x) {
 		return false
 	}
 	x.job.turn.Store(false)
@@ -138,7 +143,7 @@ func (e *Engine) awaitMemory(ctx context.Context, x *execution, need int64) bool
 			return false
 
 		case <-poll.C:
-			free := p.max - p.used.Load()
+			free := limit - p.used.Load()
 			if x.consumer.roomFor(want) <= free && p.waitlist.allows(x, want, free-want) {
 				x.claim.Store(claim)
 				return true
@@ -149,7 +154,7 @@ func (e *Engine) awaitMemory(ctx context.Context, x *execution, need int64) bool
 			want = need
 
 			// If the memory is held by responses to slow clients, for example, holding up other queries gains nothing.
-			if x.consumer.fits(need, p.max-p.used.Load()+e.running.heldBytes()) {
+			if x.consumer.fits(need, limit-p.used.Load()+e.running.heldBytes()) {
 				x.claim.Store(claim)
 			} else {
 				x.claim.Store(0)

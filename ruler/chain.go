@@ -124,7 +124,7 @@ func (e *evaluation) awaitInputs(ctx context.Context, index int) {
 			timer.Stop()
 		}
 	}
-	if !e.inside {
+	if !e.hasTurn {
 		e.enter(ctx) // If ctx has ended, the evaluation is discarded.
 	}
 }
@@ -137,7 +137,7 @@ func (e *evaluation) inputDeadline(state *ledger.Group, g *rules.Group) time.Tim
 	}
 	looks := g.Next(state.Begun()) - g.QueryOffset.Milliseconds()
 	due := globalDue(g, looks)
-	if looks > e.looks() || !due.Before(globalDue(e.group, e.looks())) {
+	if looks > e.queryTime() || !due.Before(globalDue(e.group, e.queryTime())) {
 		return time.Time{}
 	}
 	return due.Add(e.opts.Patience + stalled)
@@ -206,7 +206,7 @@ func (c *chain) missing(w writer) ledger.Missing {
 	switch report := reportOf(g.Rules, w.index, id); {
 	case report == nil:
 		return ""
-	case report.Missing == "" && report.Resumed != 0 && e.looks() < report.Resumed-w.group.QueryOffset.Milliseconds():
+	case report.Missing == "" && report.Resumed != 0 && e.queryTime() < report.Resumed-w.group.QueryOffset.Milliseconds():
 		return ledger.MissingRegion
 	default:
 		return report.Missing

@@ -85,7 +85,7 @@ func (u *runner) repeatAlerts(ctx context.Context) {
 // regionDeadline returns until when a missing region is asked again. That bridges short interruptions, and ends before the
 // next evaluation is due, so that the group does not fall behind while a region is down.
 func (e *evaluation) regionDeadline() time.Time {
-	return globalDue(e.group, e.looks()).Add(e.group.Interval / 2)
+	return globalDue(e.group, e.queryTime()).Add(e.group.Interval / 2)
 }
 
 // globalDue returns when the evaluation of a global group is due that queries at a time.
@@ -102,7 +102,7 @@ func (e *evaluation) blocked(ctx context.Context, index int) (ledger.Missing, er
 	if metric := e.incompleteInput(index); metric != "" {
 		return ledger.MissingInput, fmt.Errorf("the rule was not evaluated, because it reads %.200q, which a global rule could not write while a region was missing", metric)
 	}
-	if e.missingRegion != nil && time.Now().After(e.until) { // Each further rule might wait for the same region.
+	if e.missingRegion != nil && time.Now().After(e.retryDeadline) { // Each further rule might wait for the same region.
 		return ledger.MissingRegion, e.missingRegion
 	}
 	return "", nil

@@ -34,26 +34,26 @@ type storedAlert struct {
 
 // inherit takes the place of a rule's evaluation at a takeover.
 func (e *evaluation) inherit(ctx context.Context, r *rules.Rule) {
-	res := result{rule: r, place: len(e.out.Rules), whole: true}
+	res := result{rule: r, index: len(e.out.Rules), usable: true}
 	e.out.Rules = append(e.out.Rules, ledger.Report{ID: r.ID})
 	if r.Kind != rules.Alerting || e.out.Paused {
 		return
 	}
 
 	held := e.held.Held()
-	err := e.patiently(ctx, e.until, func(ctx context.Context) (err error) {
+	err := e.retry(ctx, e.retryDeadline, func(ctx context.Context) (err error) {
 		e.held.ShrinkTo(held)
 		res.alerts, err = e.formerAlerts(ctx, r)
 		return err
 	})
 	if err != nil { // Its first evaluation continues the alerts that it finds.
-		e.failed(ctx, res.place, err)
-		e.continueLater(&e.out.Rules[res.place])
+		e.failed(ctx, res.index, err)
+		e.continueLater(&e.out.Rules[res.index])
 		return
 	}
 
 	// These samples pass the alerts on if the sites switch again before the first evaluation.
-	res.samples = e.told(r, res.alerts)
+	res.samples = e.alertSamples(r, res.alerts)
 	res.series = seriesOf(res.samples)
 	e.waiting = append(e.waiting, res)
 }

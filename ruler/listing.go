@@ -28,7 +28,7 @@ func (r *Ruler) reserveLargest(ctx context.Context, groups []*ledger.Group) (rel
 		largest = max(largest, rules.ParsedBytes([]byte(g.YAML)))
 	}
 	account, release := r.opts.Account(ctx)
-	if err = account.Take(largest); err != nil && !passes(err) {
+	if err = account.Take(largest); err != nil && !isTemporary(err) {
 		err = &InvalidError{err}
 	}
 	return release, err

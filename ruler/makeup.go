@@ -121,7 +121,7 @@ func (u *runner) recordMissing(ctx context.Context, at int64) bool {
 	defer u.finish(e)
 
 	// A cluster of its own would skip the same timestamps: those for which no sender has delivered samples.
-	e.coverage = coverageAt(u.outages(), e.looks(), u.opts.Grace, false)
+	e.coverage = coverageAt(u.outages(), e.queryTime(), u.opts.Grace, false)
 	if e.coverage.noRecords {
 		return true
 	}

@@ -65,6 +65,8 @@ type Options struct {
 	// Memory opens the account for the labels and annotations of one evaluation, or of a backtest, of the user in ctx. Its
 	// temporary errors are of type Passing. By default there is no limit.
 	Memory func(ctx context.Context, backtest bool) alert.Account
+	// MarkCheap returns the context for the queries and the memory of a group whose last evaluation was cheap. It may be nil.
+	MarkCheap func(context.Context) context.Context
 	// Uploaded is called with the name of a valid group that a client has sent, before it is stored. It may be nil.
 	Uploaded func(ctx context.Context, name string)
 	// User returns the current user of a group's owner, or false if there is none that may run rules. The functions above get

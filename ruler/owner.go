@@ -27,27 +27,6 @@ func (r *Ruler) user(owner string) (*scope.User, bool) {
 	return r.opts.User(owner)
 }
 
-// shareKey identifies the local or the global groups of an owner.
-type shareKey struct {
-	owner  string
-	global bool
-}
-
-// share returns the semaphore that limits a group's owner to half of the node's turns, so that its slow groups don't hold up
-// all others. It is nil if the group has no owner.
-func (r *Ruler) share(g *rules.Group) chan struct{} {
-	if g.Owner == "" {
-		return nil
-	}
-	k := shareKey{g.Owner, g.Mode.IsGlobal()}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.shares[k] == nil {
-		r.shares[k] = make(chan struct{}, max(1, r.opts.Concurrency/2))
-	}
-	return r.shares[k]
-}
-
 // authorize looks up the group's owner for an evaluation, and returns the context for its queries and writes.
 func (u *runner) authorize(ctx context.Context, e *evaluation) context.Context {
 	user, ok := u.user(u.group.Owner)
@@ -59,7 +38,7 @@ func (u *runner) authorize(ctx context.Context, e *evaluation) context.Context {
 		u.relabelled = u.opts.Clock.Now().Add(relabelWait).UnixMilli()
 	}
 	u.forced = &forced
-	e.coverage.noAlerts = e.coverage.noAlerts || u.relabelled != 0 && e.looks() <= u.relabelled
+	e.coverage.noAlerts = e.coverage.noAlerts || u.relabelled != 0 && e.queryTime() <= u.relabelled
 	return scope.WithUser(ctx, user)
 }
 

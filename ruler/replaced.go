@@ -180,7 +180,7 @@ func (e *evaluation) endReplaced(ctx context.Context, results []result) {
 			}
 			for ls := range e.before.series[res.rule.ID].all {
 				// The rule's own marker has no effect if its former expression has written a value at this timestamp.
-				if r.markers[ls].At == e.looks() {
+				if r.markers[ls].At == e.queryTime() {
 					delete(r.markers, ls)
 				}
 			}
@@ -211,7 +211,7 @@ func (e *evaluation) replacedMarkers(ctx context.Context, w output, r *replaceme
 	ctx, cancel := context.WithTimeout(ctx, e.opts.Timeout)
 	defer cancel()
 	with := labels.NewBuilder(labels.EmptyLabels()).Set(model.MetricNameLabel, w.metric).Set(labels.AlertName, w.alert).Labels()
-	stored, err := e.opts.Last(ctx, with, r.oldest, max(e.looks(), e.opts.Clock.Now().UnixMilli()))
+	stored, err := e.opts.Last(ctx, with, r.oldest, max(e.queryTime(), e.opts.Clock.Now().UnixMilli()))
 	if err != nil {
 		e.opts.Logger.Debug("Could not look for the series of replaced rules", "group", e.group.Key.String(), "series", w.String(), "err", err)
 		return markers
@@ -227,7 +227,7 @@ func (e *evaluation) replacedMarkers(ctx context.Context, w output, r *replaceme
 		}
 
 		// The old rule may have written this very timestamp, in an evaluation that the edit kept from being committed.
-		markers[s.Labels] = Sample{Labels: s.Labels, At: max(e.looks(), s.At+1), Value: staleMarker}
+		markers[s.Labels] = Sample{Labels: s.Labels, At: max(e.queryTime(), s.At+1), Value: staleMarker}
 	}
 	return markers
 }

@@ -100,7 +100,7 @@ func (r *Ruler) checkExprs(ctx context.Context, s ledger.Source) error {
 	for i := range g.Rules {
 		account, release := r.opts.Account(ctx)
 		err := account.CheckExpr(g.Rules[i].Query())
-		if release(); passes(err) {
+		if release(); isTemporary(err) {
 			return err
 		} else if err != nil {
 			return &InvalidError{err}

@@ -23,7 +23,7 @@ type Ruler struct {
 	metrics *metrics
 	budget  *seriesBudget
 	// Global groups have turns of their own, so that a slow link delays no local group.
-	turns, globalTurns chan struct{}
+	turns, globalTurns *turns
 	busy               busy
 	proposals          chan proposal
 	settings           atomic.Pointer[settings]
@@ -34,7 +34,7 @@ type Ruler struct {
 
 	mu     sync.Mutex
 	parsed map[text]*parsed // groups of the ledger, as last parsed
-	shares map[shareKey]chan struct{}
+	shares map[shareKey]*turns
 }
 
 // settings in force, identified by their pointer.
@@ -66,9 +66,9 @@ func New(opts Options, s Settings) (*Ruler, error) {
 		return nil, err
 	}
 	r := &Ruler{
-		opts: opts, created: time.Now(), metrics: newMetrics(opts.Registerer), turns: make(chan struct{}, opts.Concurrency),
+		opts: opts, created: time.Now(), metrics: newMetrics(opts.Registerer), turns: newTurns(opts.Concurrency),
 		proposals: make(chan proposal, maxBatch), applied: make(chan struct{}, 1), filesApplied: make(chan struct{}, 1), parsed: map[text]*parsed{},
-		globalTurns: make(chan struct{}, opts.Concurrency), shares: map[shareKey]chan struct{}{},
+		globalTurns: newTurns(opts.Concurrency), shares: map[shareKey]*turns{},
 	}
 	r.budget = newSeriesBudget(opts.MaxRecordedBytes, r.metrics)
 	r.Apply(s)
@@ -193,7 +193,7 @@ func (r *Ruler) start(all context.Context, ended *sync.WaitGroup, g *ledger.Grou
 // expander returns an Expander for a group, with the current external labels.
 func (r *Ruler) expander(g *rules.Group, external labels.Labels) *alert.Expander {
 	return &alert.Expander{
-		External: external, URL: r.opts.ExternalURL, Query: r.queryOf(g), Passes: passes, Limits: r.opts.Templates, Logger: r.opts.Logger,
+		External: external, URL: r.opts.ExternalURL, Query: r.queryOf(g), Passes: isTemporary, Limits: r.opts.Templates, Logger: r.opts.Logger,
 	}
 }
 
@@ -229,5 +229,5 @@ func (r *Ruler) tidy(view *ledger.View) {
 		there[text{l.Key, l.Edit}] = true
 	}
 	maps.DeleteFunc(r.parsed, func(t text, _ *parsed) bool { return !there[t] })
-	maps.DeleteFunc(r.shares, func(k shareKey, _ chan struct{}) bool { return len(view.Owned(k.owner)) == 0 })
+	maps.DeleteFunc(r.shares, func(k shareKey, _ *turns) bool { return len(view.Owned(k.owner)) == 0 })
 }

@@ -38,6 +38,8 @@ type runner struct {
 	hold    time.Time      // alerts that are not found are kept until then
 	// slow is the total duration of the latest evaluations in a row that each took longer than the interval.
 	slow time.Duration
+	// cheap is set if the last evaluation was; see turns.go.
+	cheap bool
 
 	// forced has the labels of the owner's scope at the last evaluation; it is nil before the first. Alerting rules skip the
 	// timestamps up to relabelled.
@@ -72,6 +74,7 @@ func (r *Ruler) newRunner(g *ledger.Group, p *parsed, before *runner) *runner {
 		memory:     r.remember(g, before),
 		account:    &seriesAccount{budget: r.budget},
 	}
+	u.cheap = g.At != 0 && wasCheap(g.Mode, min(g.Cost, g.Seconds), g.Seconds)
 	if before != nil {
 		u.hold, u.forced, u.relabelled = before.hold, before.forced, before.relabelled
 		u.account, u.madeUp, u.lacked = before.account, before.madeUp, before.lacked
@@ -272,7 +275,7 @@ func (u *runner) continues() int64 {
 func (u *runner) evaluation(at int64) *evaluation {
 	return &evaluation{
 		Ruler: u.Ruler, group: u.group, counts: u.metrics.group(u.group.Key), expand: u.expand, at: at, since: u.since, before: u.memory,
-		coverage: u.coverage(at, u.opts.Clock.Now().Before(u.hold)), continues: u.continues(), share: u.share(u.group), account: u.account,
+		coverage: u.coverage(at, u.opts.Clock.Now().Before(u.hold)), continues: u.continues(), needs: u.semaphores(u.group, u.cheap), account: u.account,
 		out: ledger.Evaluated{Owner: u.group.Owner, Namespace: u.group.Key.Namespace, Name: u.group.Key.Name, Lease: u.lease, Edit: u.edit},
 	}
 }
@@ -283,6 +286,9 @@ func (u *runner) evaluate(ctx context.Context, e *evaluation) {
 	ctx = promql.NewOriginContext(u.authorize(ctx, e), map[string]any{ // For the query log, as in Prometheus.
 		"ruleGroup": map[string]string{"file": u.group.Namespace, "name": u.group.Name},
 	})
+	if u.cheap && u.opts.MarkCheap != nil {
+		ctx = u.opts.MarkCheap(ctx)
+	}
 	if u.fresh && !e.out.Paused {
 		u.recall(ctx, e.user)
 		e.entered = e.busy.add(0) // Waiting is not part of the cost.
@@ -294,6 +300,7 @@ func (u *runner) evaluate(ctx context.Context, e *evaluation) {
 	if ctx.Err() != nil || e.out.Paused {
 		return
 	}
+	u.cheap = wasCheap(u.group.Mode, e.out.Cost, e.out.Seconds)
 	u.metrics.lateness.Observe(late.Seconds())
 	u.metrics.took.Observe(e.out.Seconds)
 	e.counts.interval.Set(u.group.Interval.Seconds())

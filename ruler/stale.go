@@ -23,14 +23,14 @@ func (u *runner) recall(ctx context.Context, owner *scope.User) {
 	for i := range u.group.Rules {
 		r := &u.group.Rules[i]
 		if r.Kind == rules.Alerting {
-			u.memory.series[r.ID] = seriesOf(e.told(r, u.memory.alerts[r.ID]))
+			u.memory.series[r.ID] = seriesOf(e.alertSamples(r, u.memory.alerts[r.ID]))
 			continue
 		}
 		if missing { // Each further rule might wait for the same region.
 			continue
 		}
 		within, cancel := context.WithTimeout(ctx, u.opts.Timeout)
-		vector, err := query(within, r.Query(), e.looks())
+		vector, err := query(within, r.Query(), e.queryTime())
 		cancel()
 		if err != nil {
 			missing = missesRegion(err)

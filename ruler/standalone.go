@@ -25,7 +25,7 @@ type Standalone struct {
 func NewStandalone(g *rules.Group, external labels.Labels, opts Options) *Standalone {
 	opts.EnsureDefaults()
 	opts.Templates.EnsureDefaults()
-	r := &Ruler{opts: opts, metrics: newMetrics(opts.Registerer), turns: make(chan struct{}, 1)}
+	r := &Ruler{opts: opts, metrics: newMetrics(opts.Registerer)}
 	account := &seriesAccount{budget: newSeriesBudget(opts.MaxRecordedBytes, r.metrics)}
 	return &Standalone{ruler: r, group: g, expand: r.expander(g, external), account: account}
 }

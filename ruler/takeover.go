@@ -124,7 +124,7 @@ func (e *evaluation) lastRecorded(ctx context.Context) int64 {
 		if r.Kind != rules.Recording || newest >= t.evaluated()-interval {
 			continue
 		}
-		err := e.patiently(ctx, e.until, func(ctx context.Context) error {
+		err := e.retry(ctx, e.retryDeadline, func(ctx context.Context) error {
 			results, err := e.opts.Last(ctx, labels.FromStrings(model.MetricNameLabel, r.Name), oldest-offset, t.Until-offset)
 			for _, s := range results {
 				newest = max(newest, s.At+offset)
@@ -147,14 +147,14 @@ func (e *evaluation) lastRecorded(ctx context.Context) int64 {
 // may have gone on evaluating, and its results may have been merged while this cluster was waiting for senders. Those of
 // another active site fill holes.
 func (e *evaluation) omitMerged(ctx context.Context, res *result) error {
-	madeUp := e.makesUp || slices.ContainsFunc(e.coverage.away, func(s alert.Span) bool { return e.looks() <= s.To })
+	madeUp := e.makesUp || slices.ContainsFunc(e.coverage.away, func(s alert.Span) bool { return e.queryTime() <= s.To })
 	if e.opts.Takeover.At == 0 && e.opts.OtherSite == nil || !madeUp || len(res.samples) == 0 {
 		return nil
 	}
 
 	// Its timestamps differ from this cluster's by at most half an interval, while the previous evaluation is a whole one away.
 	radius := e.group.Interval.Milliseconds() / 2
-	stored, err := e.opts.Last(ctx, labels.FromStrings(model.MetricNameLabel, res.rule.Name), e.looks()-radius, e.looks()+radius)
+	stored, err := e.opts.Last(ctx, labels.FromStrings(model.MetricNameLabel, res.rule.Name), e.queryTime()-radius, e.queryTime()+radius)
 	if err != nil {
 		return err
 	}

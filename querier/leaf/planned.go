@@ -46,6 +46,16 @@ func ForRule(ctx context.Context) context.Context { return context.WithValue(ctx
 // IsForRule reports whether a context comes from ForRule.
 func IsForRule(ctx context.Context) bool { return ctx.Value(ruleKey{}) != nil }
 
+type cheapRuleKey struct{}
+
+// ForCheapRule is ForRule for a group whose last evaluation was cheap. Nodes keep slots and memory for those.
+func ForCheapRule(ctx context.Context) context.Context {
+	return context.WithValue(ForRule(ctx), cheapRuleKey{}, true)
+}
+
+// IsForCheapRule reports whether a context comes from ForCheapRule.
+func IsForCheapRule(ctx context.Context) bool { return ctx.Value(cheapRuleKey{}) != nil }
+
 // PlannedOf returns what the context says of the plan.
 func PlannedOf(ctx context.Context) Planned {
 	p, _ := ctx.Value(plannedKey{}).(Planned)

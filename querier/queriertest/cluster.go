@@ -110,6 +110,7 @@ func (c *Cluster) reach(from int, n plan.Node) (leaf.Node, error) {
 		return countingConn{conn, &c.traffic[from].Bytes}, err
 	})
 	remote.ReadsMarks = func() bool { return true }
+	remote.ReadsCheapMarks = remote.ReadsMarks
 	remote.ServesCopies = func() bool { return true }
 	return remote, nil
 }

@@ -21,6 +21,7 @@ import (
 func (s *stack) openQueryPath(c *scope) (err error) {
 	opts := s.options.Query.Options()
 	s.memory.LimitQueries(&opts)
+	opts.RuleConcurrency = s.cfg.Rules.MaxConcurrentEvals
 	opts.Features = s.cfg.EnabledFeatures()
 	opts.SubqueryStep = func() time.Duration { return time.Duration(s.file.Load().Global.EvaluationInterval) }
 	opts.ActiveQueries = filepath.Join(s.cfg.Storage.Path, "active-queries")

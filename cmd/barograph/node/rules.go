@@ -13,6 +13,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cmd/barograph/audit"
+	"github.com/barograph-db/barograph/querier/leaf"
 	"github.com/barograph-db/barograph/ruler"
 	"github.com/barograph-db/barograph/ruler/alert"
 	"github.com/barograph-db/barograph/ruler/arrival"
@@ -44,7 +45,7 @@ func (s *stack) openRules(*scope) (err error) {
 		},
 		User:  func(owner string) (*userscope.User, bool) { return s.file.Load().Users().RuleOwner(owner) },
 		Query: s.settledRuleQuery(s.engine), Last: ruleLast(s.engine), Account: ruleAccounts(s.engine), Uploaded: audit.NameGroup,
-		Memory: ruleMemories(s.engine), Templates: alert.TemplateLimits{Regex: s.engine.RegexLimits()},
+		MarkCheap: leaf.ForCheapRule, Memory: ruleMemories(s.engine), Templates: alert.TemplateLimits{Regex: s.engine.RegexLimits()},
 		QueryGlobal: s.globalRuleQuery, HasLabel: ruleHasLabel(s.engine, s.clock), MaxRecordedBytes: s.engine.MaxBytes(),
 		Append: newRuleAppender(s.appender).append, Notify: s.notify, Log: s.arrivals.Log,
 		ExternalURL: s.external, Resend: time.Duration(c.ResendDelay), CatchUp: time.Duration(c.CatchUp),

@@ -32,7 +32,7 @@
 //
 //	message   = kind u8 | body                       at most 128 KiB
 //	            1 part      of a body that continues in the next message
-//	            2 request   version u8 (3) | uvarint epoch | flags u8: 1 gaps, 2 of a rule | selector... as the method has it
+//	            2 request   version u8 (3) | uvarint epoch | flags u8: 1 gaps, 2 of a rule, 4 cheap | selector... as the method has it
 //	            3 batch     uvarint len(packed) or 0 | uvarint len(head) | head, packed by zstd or not | rows
 //	            4 end       uvarint number of items in all batches | uvarint of each figure: series read, samples
 //	                        and bytes of their chunks, µs in the queue, µs of work, and optionally the life and

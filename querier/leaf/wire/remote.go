@@ -18,6 +18,8 @@ import (
 type Remote struct {
 	// ReadsMarks reports whether the node supports protocol.MarkedQueries. If it is nil, the requests of rules are sent without their mark.
 	ReadsMarks func() bool
+	// ReadsCheapMarks is the same for protocol.CheapRules.
+	ReadsCheapMarks func() bool
 	// LacksHistory reports whether the node may run a release before 0.5.0. nil says that it does not.
 	LacksHistory func() bool
 	// ServesCopies reports whether the node supports protocol.PagedCopies. nil says that it does not.
@@ -125,6 +127,7 @@ func (r *Remote) ask(ctx context.Context, method string, req *request, take func
 	}
 	s := sender{conn: conn}
 	req.by, req.rule = leaf.PlannedOf(ctx), leaf.IsForRule(ctx) && r.ReadsMarks != nil && r.ReadsMarks()
+	req.cheap = leaf.IsForCheapRule(ctx) && r.ReadsCheapMarks != nil && r.ReadsCheapMarks()
 	req.selector.Bulk = req.selector.Bulk && r.servesCopies()
 	if err := s.send(kindRequest, appendRequest(nil, method, req)); err != nil {
 		conn.Close()

@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"context"
 	"encoding/binary"
 	"math"
 	"time"
@@ -27,6 +28,7 @@ type Matcher struct {
 type request struct {
 	by       leaf.Planned
 	rule     bool            // see leaf.ForRule
+	cheap    bool            // see leaf.ForCheapRule
 	selector series.Selector // its Matchers and Take are not used
 	name     string          // of the label whose values are wanted
 	sets     [][]Matcher     // one, unless exemplars are wanted or an expression has several
@@ -50,12 +52,17 @@ const (
 	flagGaps = 1 << iota
 	// flagRule marks the request of a rule.
 	flagRule
+	// flagCheap adds that the last evaluation of its group was cheap.
+	flagCheap
 )
 
 func appendRequest(dst []byte, method string, r *request) []byte {
 	dst = appendGaps(binary.AppendUvarint(append(dst, version), r.by.Epoch), r.by.Gaps)
 	if r.rule {
 		dst[len(dst)-1] |= flagRule
+	}
+	if r.cheap {
+		dst[len(dst)-1] |= flagCheap
 	}
 	switch method {
 	case methodSelect, methodNames, methodCardinality, methodCount, methodExtents:
@@ -170,11 +177,17 @@ func appendShards(dst []byte, s *series.ShardSet) []byte {
 	return dst
 }
 
-// isForRule reports whether an encoded request has the mark of a rule. The rest is decoded only after it has been admitted.
-func isForRule(b []byte) bool {
+// withMarks adds the marks of an encoded request to a context. The rest is decoded only after it has been admitted.
+func withMarks(ctx context.Context, b []byte) context.Context {
 	d := decode(b)
 	_, _ = d.Byte(), d.Uvarint()
-	return d.Byte()&flagRule != 0
+	switch flags := d.Byte(); {
+	case flags&flagCheap != 0:
+		return leaf.ForCheapRule(ctx)
+	case flags&flagRule != 0:
+		return leaf.ForRule(ctx)
+	}
+	return ctx
 }
 
 func decodeRequest(method string, b []byte) (*request, error) {
@@ -183,10 +196,10 @@ func decodeRequest(method string, b []byte) (*request, error) {
 		return nil, malformed("request has version %d, this node supports %d", v, version)
 	}
 	epoch, flags := d.Uvarint(), d.Byte()
-	if flags > flagGaps|flagRule {
+	if flags > flagGaps|flagRule|flagCheap {
 		d.Failf("plan has flags %d", flags)
 	}
-	r := &request{by: leaf.Planned{Epoch: epoch, Gaps: flags&flagGaps != 0}, rule: flags&flagRule != 0}
+	r := &request{by: leaf.Planned{Epoch: epoch, Gaps: flags&flagGaps != 0}, rule: flags&flagRule != 0, cheap: flags&flagCheap != 0}
 	switch method {
 	case methodSelect, methodNames, methodCardinality, methodCount, methodExtents:
 		d.selector(r)

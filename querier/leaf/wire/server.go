@@ -189,10 +189,7 @@ func (s *Server) answer(ctx context.Context, method string, body []byte, do do, 
 	if method == methodMerge {
 		limits = s.opts.MergeLimits
 	}
-	if isForRule(body) {
-		ctx = leaf.ForRule(ctx)
-	}
-	ctx, admission, err := limits.Admit(ctx)
+	ctx, admission, err := limits.Admit(withMarks(ctx, body))
 	if waited = time.Since(begin); err != nil {
 		return 0, waited, err
 	}

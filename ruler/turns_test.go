@@ -1,0 +1,60 @@
+package ruler_test
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/prometheus/prometheus/promql"
+	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/ruler"
+	"github.com/barograph-db/barograph/storage/storagetest/bubble"
+)
+
+// Forty groups of half a minute each want all turns. A cheap group stays on time, also on the node that takes over.
+func TestCheapGroupBesideSlowOnes(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		groups := []string{counting}
+		for i := range 40 {
+			groups = append(groups, fmt.Sprintf("\n- {name: slow%d, interval: 5s, rules: [{record: slow%[1]d, expr: slow}]}", i))
+		}
+		f := newFleet(t, 2, groups...)
+
+		type cheapKey struct{}
+		var markedCheap, markedSlow atomic.Int64
+		f.edit = func(o *ruler.Options) {
+			o.MarkCheap = func(ctx context.Context) context.Context { return context.WithValue(ctx, cheapKey{}, true) }
+			o.Query = func(ctx context.Context, expr string, _ int64) (promql.Vector, error) {
+				marked := &markedCheap
+				if expr == "slow" {
+					marked = &markedSlow
+					sleepFor(ctx, 30*time.Second)
+				}
+				if ctx.Value(cheapKey{}) != nil {
+					marked.Add(1)
+				}
+				return one(1), ctx.Err()
+			}
+		}
+		requireOnTime := func() {
+			for range 120 {
+				time.Sleep(time.Second)
+				written := f.timestamps(`{__name__="counted", instance="a"}`)
+				require.Less(t, time.Since(time.UnixMilli(written[len(written)-1])), arrives+6*time.Second)
+			}
+		}
+
+		f.start(0)
+		time.Sleep(3 * time.Minute)
+		requireOnTime()
+		f.start(1)
+		f.kill(0)
+		time.Sleep(20 * time.Second)
+		requireOnTime()
+		require.Positive(t, markedCheap.Load())
+		require.Zero(t, markedSlow.Load())
+	})
+}
