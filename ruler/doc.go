@@ -64,7 +64,7 @@
 //
 // A failed evaluation changes nothing; an incomplete query is a failure too. An evaluation whose samples can't be written
 // still changes alerts: their state is in the ledger, and ALERTS only reports it. If the ledger has no room for all changes,
-// some alerts wait or are left out (room.go), and the rest is committed.
+// some alerts wait or are left out (room.go), and the rest is committed. A storm leaves room for the alerts of other rules.
 //
 // # Dry runs
 //

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/barograph-db/barograph/ruler/alert"
 	"github.com/barograph-db/barograph/ruler/ledger"
@@ -32,6 +33,7 @@ func (e *evaluation) changes() {
 func (e *evaluation) fit(ctx context.Context) {
 	e.out.Clip()
 	e.changes()
+	e.keepReserve(ctx)
 	if e.out.Size() <= maxEvaluated {
 		return
 	}
@@ -49,7 +51,7 @@ func (e *evaluation) fit(ctx context.Context) {
 	reports.Alerts = nil
 	room := maxEvaluated - reports.Size()
 	rooms := map[bool]int{true: room, false: room - moving}
-	e.narrow(ctx, fmt.Sprintf("wait for the next evaluation: the limit for changes of a group's alerts is %d bytes", maxEvaluated), func(before, after *alert.Alert) *alert.Alert {
+	e.narrow(ctx, fmt.Sprintf("wait for the next evaluation: the limit for changes of a group's alerts is %d bytes", maxEvaluated), func(_ rules.ID, before, after *alert.Alert) *alert.Alert {
 		m, n := moves(before, after), weight(before, after)
 		if n > rooms[m] {
 			return before
@@ -67,18 +69,81 @@ func (e *evaluation) giveWay(ctx context.Context) {
 		room = 0
 	}
 	e.gaveWay = true
-	e.narrow(ctx, "are left out or not updated: "+limit, func(before, after *alert.Alert) *alert.Alert {
+	e.narrow(ctx, leftOut+limit, func(_ rules.ID, before, after *alert.Alert) *alert.Alert {
 		grown := ledger.Size(after) - ledger.Size(before)
-		switch {
-		case grown <= max(0, room):
-			room -= grown
-			return after
-		case before == nil:
-			return nil
+		if grown > max(0, room) {
+			return withoutGrowth(before, after)
 		}
-		same := *after
-		same.Annotations = before.Annotations
-		return &same
+		room -= grown
+		return after
+	})
+}
+
+const (
+	leftOut = "are left out or not updated: "
+	// stormBytes is the size from which the alerts of a rule count as a storm.
+	stormBytes = 64 << 10
+	// minStormBytes is how much of the reserve a storm gets, so that an earlier storm can't silence it altogether.
+	minStormBytes = 4 << 10
+)
+
+// keepReserve leaves out the alerts of storms that would take the room which is kept for other rules. Storms that are proposed at
+// the same moment may take some of it together, but none grows after that.
+func (e *evaluation) keepReserve(ctx context.Context) {
+	storms := map[rules.ID]int{} // the bytes that each has in the ledger
+	for _, c := range e.out.Alerts {
+		if sizeOf(e.after.alerts[c.Rule]) >= stormBytes {
+			storms[c.Rule] = sizeOf(e.before.alerts[c.Rule])
+		}
+	}
+	if len(storms) == 0 {
+		return
+	}
+	room, limit := e.opts.Ledger.StormRoom(e.group.Owner)
+	if e.out.Size() <= room {
+		return
+	}
+
+	e.narrow(ctx, leftOut+limit, func(rule rules.ID, before, after *alert.Alert) *alert.Alert {
+		grown := ledger.Size(after) - ledger.Size(before)
+		if held, isStorm := storms[rule]; isStorm {
+			if held >= minStormBytes && grown > max(0, room) {
+				return withoutGrowth(before, after)
+			}
+			storms[rule] += grown
+		}
+		room -= grown
+		return after
+	})
+}
+
+func sizeOf(alerts []*alert.Alert) (bytes int) {
+	for _, a := range alerts {
+		bytes += ledger.Size(a)
+	}
+	return bytes
+}
+
+// withoutGrowth returns nil for a new alert, and a known one in its new state with its previous annotations.
+func withoutGrowth(before, after *alert.Alert) *alert.Alert {
+	if before == nil {
+		return nil
+	}
+	same := *after
+	same.Annotations = before.Annotations
+	return &same
+}
+
+// LedgerFull reports whether the last evaluation of any rule has left out alerts for lack of room.
+func (r *Ruler) LedgerFull() bool {
+	view, _ := r.opts.Ledger.View()
+	return slices.ContainsFunc(view.Groups, func(g *ledger.Group) bool {
+		if !slices.ContainsFunc(g.Rules, func(report ledger.Report) bool { return strings.Contains(report.Err, leftOut) }) {
+			return false
+		}
+		// An error may quote any text of a user.
+		room, _ := r.opts.Ledger.StormRoom(g.Key.Owner)
+		return room < r.opts.Templates.Bytes
 	})
 }
 
@@ -93,7 +158,7 @@ func moves(before, after *alert.Alert) bool {
 // narrow calls pick to choose the new state of each changed alert, beginning with the rules that have the fewest changes. A
 // rule with alerts left in their old state reports why. Firing alerts are sent in any case, except new ones that are left
 // out.
-func (e *evaluation) narrow(ctx context.Context, why string, pick func(before, after *alert.Alert) *alert.Alert) {
+func (e *evaluation) narrow(ctx context.Context, why string, pick func(rule rules.ID, before, after *alert.Alert) *alert.Alert) {
 	slices.SortStableFunc(e.out.Alerts, func(a, b ledger.Change) int { return cmp.Compare(len(a.Put)+len(a.Gone), len(b.Put)+len(b.Gone)) })
 	for _, c := range e.out.Alerts {
 		i := slices.IndexFunc(e.group.Rules, func(r rules.Rule) bool { return r.ID == c.Rule })
@@ -102,7 +167,7 @@ func (e *evaluation) narrow(ctx context.Context, why string, pick func(before, a
 		for before, after := range alert.Pairs(e.before.alerts[c.Rule], e.after.alerts[c.Rule]) {
 			picked := after
 			if before != after {
-				picked = pick(before, after)
+				picked = pick(c.Rule, before, after)
 			}
 			if picked != nil {
 				alerts = append(alerts, picked)

@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"strings"
 	"sync"
+	texttemplate "text/template"
 	"time"
 
 	"github.com/prometheus/common/model"
@@ -62,6 +63,10 @@ const (
 	alertBytes = 500
 	// labelCopies is how often an alert's labels are in memory: in the alert, in its two series, and in their keys.
 	labelCopies = 5
+	// A parsed template takes templateBytes for its functions, and treeGrowth times the length of its text.
+	templateBytes, treeGrowth = 12 << 10, 20
+	// maxKeptBytes limits the parsed templates that an expansion keeps. Further ones are parsed for each alert.
+	maxKeptBytes = 1 << 20
 	// maxErrorLength limits the error that replaces a template, in bytes.
 	maxErrorLength = 2000
 )
@@ -117,12 +122,19 @@ type expansion struct {
 	name      string
 	external  map[string]string
 	templates map[string]*prepared // by their text
+	keptBytes int                  // of those that are parsed
 	lacking   error                // a temporary error of a query
+
+	// The functions of parsed templates refer to these, which belong to the template that is being expanded.
+	ctx   context.Context
+	meter meter
 }
 
 // prepared is a guarded template, or the error of parsing it.
 type prepared struct {
 	text   string
+	keep   bool // There is room for parsed.
+	parsed *texttemplate.Template
 	err    error
 	logged bool // A failure is logged once for all alerts.
 }
@@ -160,17 +172,21 @@ func (x *expansion) expand(ctx context.Context, text string, s *promql.Sample, d
 		if err := x.memory.Take(int64(len(p.text) + maxErrorLength)); err != nil {
 			return "", err
 		}
+		if bytes := templateBytes + treeGrowth*len(p.text); x.keptBytes+bytes <= maxKeptBytes {
+			x.keptBytes += bytes
+			p.keep = true
+		}
 		x.templates[text] = p
 	}
 	defer x.memory.ShrinkTo(x.memory.Held())
 	ctx, cancel := context.WithTimeout(ctx, x.Limits.Timeout)
 	defer cancel()
-	m := &meter{limits: x.Limits, done: ctx.Done(), memory: x.memory}
+	x.ctx = ctx
+	x.meter = meter{limits: x.Limits, done: ctx.Done(), memory: x.memory}
+	m := &x.meter
 	result, err := "", cmp.Or(p.err, m.admit(*s))
 	if err == nil {
-		t := template.NewTemplateExpander(ctx, p.text, x.name, data, model.Time(x.at), x.query(m), x.URL, nil)
-		t.Funcs(m.funcs())
-		result, err = t.Expand()
+		result, err = x.execute(p, data)
 	}
 	if err == nil || m.refused != nil {
 		return result, m.refused
@@ -183,24 +199,50 @@ func (x *expansion) expand(ctx context.Context, text string, s *promql.Sample, d
 	return "<error expanding template: " + why + ">", nil
 }
 
+// execute runs a template with Prometheus' functions, options and error messages.
+func (x *expansion) execute(p *prepared, data any) (_ string, err error) {
+	defer func() { // A user's template must not end the process.
+		if cause := recover(); cause != nil {
+			err = fmt.Errorf("panic expanding template %s: %v", x.name, cause)
+		}
+	}()
+
+	parsed := p.parsed
+	if parsed == nil {
+		functions := functionsOf(template.NewTemplateExpander(x.ctx, "", x.name, nil, model.Time(x.at), x.query, x.URL, nil))
+		parsed, err = texttemplate.New(x.name).Option("missingkey=zero").Funcs(functions).Funcs(x.meter.funcs()).Parse(p.text)
+		if err != nil {
+			p.err = errors.New(shorten("error parsing template " + x.name + ": " + err.Error()))
+			return "", p.err
+		}
+		if p.keep {
+			p.parsed = parsed
+		}
+	}
+
+	var out strings.Builder
+	if err := parsed.Execute(&out, data); err != nil {
+		return "", fmt.Errorf("error executing template %s: %w", x.name, err)
+	}
+	return out.String(), nil
+}
+
 // shorten leaves out the middle of a long error, which quotes the template.
 func shorten(text string) string {
 	return excerpt.Ends(text, maxErrorLength/2, maxErrorLength/2, " ... ")
 }
 
-// query returns the function that answers the queries of one template.
-func (x *expansion) query(m *meter) template.QueryFunc {
-	return func(ctx context.Context, expr string, t time.Time) (promql.Vector, error) {
-		if x.lacking != nil {
-			return nil, x.lacking
-		}
-		found, err := x.Query(ctx, expr, t.UnixMilli())
-		if err != nil {
-			if x.Passes(err) {
-				x.lacking = err
-			}
-			return nil, err
-		}
-		return found, m.admit(found...)
+// query answers a query of the current template. Its argument is the context of the first alert, which may have ended.
+func (x *expansion) query(_ context.Context, expr string, t time.Time) (promql.Vector, error) {
+	if x.lacking != nil {
+		return nil, x.lacking
 	}
+	found, err := x.Query(x.ctx, expr, t.UnixMilli())
+	if err != nil {
+		if x.Passes(err) {
+			x.lacking = err
+		}
+		return nil, err
+	}
+	return found, x.meter.admit(found...)
 }

@@ -47,10 +47,13 @@ func (s *State) charge(owner string, bytes int) {
 }
 
 // room returns how many bytes are left for an owner, and the quota that leaves the fewest.
-func (s *State) room(owner string) (bytes int, tightest quota) {
-	bytes, tightest = MaxBytes-s.size, quota{limit: MaxBytes, subject: "all rules and alerts together"}
+func (s *State) room(owner string) (bytes int, tightest quota) { return s.roomUpTo(owner, 8) }
+
+// roomUpTo is room for so many eighths of each limit.
+func (s *State) roomUpTo(owner string, eighths int) (bytes int, tightest quota) {
+	bytes, tightest = MaxBytes/8*eighths-s.size, quota{limit: MaxBytes, subject: "all rules and alerts together"}
 	for _, q := range quotas(owner) {
-		if left := q.limit - s.used[q.key]; left < bytes {
+		if left := q.limit/8*eighths - s.used[q.key]; left < bytes {
 			bytes, tightest = left, q
 		}
 	}
@@ -67,6 +70,15 @@ func (s *State) Room(owner string) (bytes int, limit string) {
 	defer s.mu.Unlock()
 	bytes, q := s.room(owner)
 	return bytes, q.String()
+}
+
+// StormRoom is Room for rules with many alerts, which must leave the last eighth of each limit to others. It may be negative. The
+// ledger does not enforce it, so that commands keep their effect: a node applies it to what it proposes.
+func (s *State) StormRoom(owner string) (bytes int, limit string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	bytes, q := s.roomUpTo(owner, 7)
+	return bytes, q.String() + ", and its last eighth is kept for rules with few alerts"
 }
 
 // fits reports whether there is room to replace the group with that key. There always is for a group that is no larger.

@@ -27,13 +27,14 @@ const resolvedFor = 15 * time.Minute
 // entry is an alert in a queue. It is immutable.
 type entry struct {
 	alert    Alert
+	name     string
 	hash     uint64 // of the labels
 	queued   time.Time
 	resolved bool // at the time it was queued
 }
 
 func newEntry(a Alert, now time.Time) *entry {
-	return &entry{alert: a, hash: a.Labels.Hash(), queued: now, resolved: !a.EndsAt.IsZero() && !a.EndsAt.After(now)}
+	return &entry{alert: a, name: a.Labels.Get(labels.AlertName), hash: a.Labels.Hash(), queued: now, resolved: !a.EndsAt.IsZero() && !a.EndsAt.After(now)}
 }
 
 // replaces reports whether e makes the other entry obsolete.

@@ -14,7 +14,7 @@
 //
 // A new alert replaces the last queued one with the same labels if both are firing or both are resolved, so that an hour of
 // repeated alerts is one entry in the queue. An alert that fired and was resolved since is two entries, which arrive in this
-// order. Beyond Options.QueueSize the oldest is dropped.
+// order. Beyond Options.QueueSize the alert name with the most entries loses its oldest.
 //
 // # Retries
 //

@@ -15,8 +15,8 @@ import (
 
 // Options of a Notifier.
 type Options struct {
-	// QueueSize is the maximum number of alerts queued for an Alertmanager; default 10,000. Beyond it the oldest are
-	// dropped.
+	// QueueSize is the maximum number of alerts queued for an Alertmanager; default 10,000. Beyond it the oldest of
+	// the most frequent alert name are dropped.
 	QueueSize int
 	// BatchSize is the maximum number of alerts in a request; default 256, as in Prometheus.
 	BatchSize int

@@ -2,6 +2,7 @@ package notify
 
 import (
 	"slices"
+	"sort"
 	"time"
 )
 
@@ -22,15 +23,17 @@ func newQueue(size int) *queue { return &queue{size: size, last: map[uint64]*ite
 
 func (q *queue) len() int { return len(q.items) }
 
-// add queues an entry, and returns how many others were dropped to make room.
-func (q *queue) add(e *entry) (dropped int) {
-	if last := q.last[e.hash]; last != nil && e.replaces(last.entry) {
-		last.entry = e
-		return 0
+// add queues entries, and returns how many were dropped to make room.
+func (q *queue) add(entries ...*entry) (dropped int) {
+	for _, e := range entries {
+		if last := q.last[e.hash]; last != nil && e.replaces(last.entry) {
+			last.entry = e
+			continue
+		}
+		it := &item{e}
+		q.items = append(q.items, it)
+		q.last[e.hash] = it
 	}
-	it := &item{e}
-	q.items = append(q.items, it)
-	q.last[e.hash] = it
 	return q.trim()
 }
 
@@ -73,13 +76,38 @@ func (q *queue) giveBack(batch []*entry) (dropped int) {
 	return q.trim()
 }
 
-// trim drops the oldest entries beyond the limit.
+// trim drops the entries beyond the limit: the oldest ones of the alert names that have most, so that a storm displaces only itself.
 func (q *queue) trim() int {
-	over := max(0, len(q.items)-q.size)
-	for _, it := range q.items[:over] {
-		q.forget(it)
+	over := len(q.items) - q.size
+	if over <= 0 {
+		return 0
 	}
-	q.cut(over)
+	counts := map[string]int{}
+	for _, it := range q.items {
+		counts[it.name]++
+	}
+
+	// Cutting all names down to the level may not be quite enough. Then the first ones at that level lose one more.
+	beyond := func(level int) (sum int) {
+		for _, n := range counts {
+			sum += max(0, n-level)
+		}
+		return sum
+	}
+	level := sort.Search(len(q.items), func(level int) bool { return beyond(level) <= over })
+	extra := over - beyond(level)
+
+	q.items = slices.DeleteFunc(q.items, func(it *item) bool {
+		switch n := counts[it.name]; {
+		case n < level, n == level && extra == 0:
+			return false
+		case n == level:
+			extra--
+		}
+		counts[it.name]--
+		q.forget(it)
+		return true
+	})
 	return over
 }
 

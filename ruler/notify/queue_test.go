@@ -85,6 +85,23 @@ func TestQueue(t *testing.T) {
 	require.Empty(t, q.last)
 }
 
+func TestStormDisplacesOnlyItself(t *testing.T) {
+	storm := func(name string, pods int) (entries []*entry) {
+		for pod := range pods {
+			a := seen(name, pod, false).alert
+			a.Labels = labels.FromStrings(labels.AlertName, name, "pod", fmt.Sprint(pod))
+			entries = append(entries, newEntry(a, noon))
+		}
+		return entries
+	}
+	q := newQueue(6)
+	q.add(seen("page", 1, false))
+	require.Equal(t, 95, q.add(storm("a", 100)...))
+	require.Equal(t, "page1 a95 a96 a97 a98 a99", q.String())
+	require.Equal(t, 10, q.add(storm("b", 10)...))
+	require.Equal(t, "page1 a98 a99 b7 b8 b9", q.String())
+}
+
 // The queue always keeps its size limit and the order of each alert's changes. Unless entries were dropped, the last
 // delivered state of an alert is the last one sent.
 func TestQueueRandomly(t *testing.T) {

@@ -51,10 +51,7 @@ func (s *sender) add(entries []*entry) {
 		return
 	}
 	s.changeLocked(func(q *queue) {
-		dropped := 0
-		for _, e := range entries {
-			dropped += q.add(e)
-		}
+		dropped := q.add(entries...)
 		s.metrics.dropped[dropFull].Add(float64(dropped))
 	})
 	select {

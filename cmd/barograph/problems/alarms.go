@@ -9,7 +9,7 @@ import (
 )
 
 // impairing has the problems that may keep rules from firing, including the rule that would report them. See also diskAlarms.
-var impairing = []string{"writes-fail", "queries-fail", raftStateFailed, "disk-full", "disk-waiting"}
+var impairing = []string{"writes-fail", "queries-fail", raftStateFailed, "disk-full", "disk-waiting", ruleStateFull}
 
 // maxAnnouncers is how many nodes announce a problem of the whole cluster. They can't agree on one, and one may reach no receiver.
 const maxAnnouncers = 3

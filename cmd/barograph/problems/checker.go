@@ -25,6 +25,7 @@ type checker struct {
 	metrics            metricHistory
 	failingRules       []Rule
 	paused             []string
+	ruleStateFull      bool
 	differingRuleFiles []string
 	targets            int // see nodeState
 	failure            string
@@ -40,6 +41,7 @@ func (c *checker) check(now time.Time) {
 			c.opts.Logger.Debug("Could not read all metrics of this node", "err", err)
 		}
 		c.failingRules, c.paused = c.rules.Load().failing(), c.rules.Load().paused()
+		c.ruleStateFull = c.rules.Load().isFull()
 		c.differingRuleFiles = c.rules.Load().differingFiles()
 		c.targets, c.failure = c.failingTargets()
 		if g := c.gateway.Load(); g != nil {
@@ -134,6 +136,7 @@ func absolute(path string) string {
 func (c *checker) known(now time.Time, own []cluster.HealthCondition) Known {
 	o, m := &c.opts, c.member.Load()
 	k := Known{Status: c.status(), Standalone: o.Flags.Cluster.Name == "", Admin: o.Flags.Web.EnableAdminAPI, Rules: c.failingRules, Paused: c.paused, Now: now, Started: o.Started}
+	k.RuleStateFull = c.ruleStateFull
 	k.DifferingRuleFiles = c.differingRuleFiles
 	k.RemoteWrite = c.remoteWrite()
 	k.Replay = c.Replay()

@@ -77,6 +77,8 @@ type Known struct {
 	Paused []string
 	// DifferingRuleFiles has the names of the nodes whose rule files are not in force.
 	DifferingRuleFiles []string
+	// RuleStateFull is set if rules leave out alerts for lack of room.
+	RuleStateFull bool
 	// Now is the current time, and Started the start of this node. If Now is zero, the lag of a standby is not checked.
 	Now, Started time.Time
 	// FollowInterval is barograph.follow.every.
@@ -131,6 +133,7 @@ var kinds = []kind{
 	{twoPrimaries, Critical, soon, 0},
 	{"node-dead", Critical, 0, 0},
 	{"node-incompatible", Critical, 0, 0},
+	{ruleStateFull, Critical, 0, 0},
 	{"rules-fail", Critical, 0, 0},
 	{"alertmanager-fails", Critical, 0, 0},
 	{"alertmanager-none", Critical, 0, 0},
@@ -260,6 +263,7 @@ func List(k Known) []Problem {
 	l.rules()
 	l.pausedRules()
 	l.ruleFiles()
+	l.fullRuleState()
 	l.discoveries()
 	l.regions()
 	l.standby()
