@@ -59,7 +59,7 @@ func withBacklog(now int64, o ledger.Outage, a arrival.Report, grace gracePeriod
 // backlogDeadline returns when the backlog of an outage counts as finished, unless it advances further. A node that has just
 // started has yet to see it gain.
 func backlogDeadline(o ledger.Outage, a arrival.Report, quiet int64) int64 {
-	if o.Resumed != 0 {
+	if o.Resumed != 0 && !o.Partial { // Only then has a slow backlog been seen.
 		quiet = gainTimeout.Milliseconds()
 	}
 	return min(max(a.Late, o.End)+quiet, max(a.Gained, o.End, a.Newest)+gainTimeout.Milliseconds())

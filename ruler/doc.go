@@ -86,7 +86,7 @@
 //
 // Senders may stay behind for much longer. For as long as their backlog gains on the present, no alert resolves, and recording
 // rules are deferred without losing a timestamp. Alerting rules that missing series cannot trigger are evaluated meanwhile: see
-// backlog.go.
+// backlog.go. The same applies once some shards have had no write quorum for 30 seconds (partialoutage.go).
 //
 // An active site copies the time of a long outage from the other site, including the results of rules. Meanwhile it leaves the
 // rules that read this time to that site (othersite.go), and afterwards it records what is still missing (makeup.go).

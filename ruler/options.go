@@ -90,6 +90,8 @@ type Options struct {
 	// Arrivals returns the other nodes' reports about samples with timestamps in (from, to], and whether all nodes have
 	// answered. It is nil on a single node.
 	Arrivals func(ctx context.Context, from, to int64) (others []arrival.Report, all bool)
+	// Writable reports whether all shards have enough working replicas for a write. It is nil on a single node.
+	Writable func() bool
 
 	// Takeover is set if this cluster has taken over from another one, whose alerts it continues.
 	Takeover Takeover

@@ -9,6 +9,7 @@ import (
 	"github.com/barograph-db/barograph/ruler/arrival"
 	"github.com/barograph-db/barograph/ruler/ledger"
 	"github.com/barograph-db/barograph/ruler/rules"
+	"github.com/barograph-db/barograph/storage/backoff"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -27,6 +28,7 @@ import (
 // when the nodes can ingest. If any node could ingest all the time there was no outage: evaluations are late because of a
 // failover or a lost quorum, and all of them are made up for. But with the quorum, some shards may have become unwritable while
 // others still work. So if it was lost for minutes, one node whose writes kept failing is enough for an outage.
+// partialoutage.go covers the shards that lose too many replicas.
 
 const (
 	// asks is how often the leader asks the nodes which samples have arrived.
@@ -84,6 +86,16 @@ func (r *Ruler) watchArrivals(ctx context.Context) {
 	}
 }
 
+// watchQuorum tells the log whether all shards are writable, until ctx ends. It is apart from watchArrivals, which may wait for Raft.
+func (r *Ruler) watchQuorum(ctx context.Context) {
+	for {
+		r.opts.Log.ObserveQuorum(r.opts.Clock.Now().UnixMilli(), r.opts.Writable())
+		if !backoff.Sleep(ctx, time.Second) {
+			return
+		}
+	}
+}
+
 // arrivals returns the nodes' merged report, including the samples of an outage.
 func (r *Ruler) arrivals(ctx context.Context, o *ledger.Outage) (_ arrival.Report, all bool) {
 	if o == nil {
@@ -115,6 +127,11 @@ func (r *Ruler) say(ctx context.Context, waiting *ledger.Outage, c *ledger.Comma
 	case o == nil:
 	case o.Over != 0:
 		r.opts.Logger.Info("Resumed rule evaluation after an outage", "from", time.UnixMilli(o.Begin).UTC(), "to", time.UnixMilli(o.End).UTC(), "samples", o.Samples != 0)
+	case o.Partial:
+		if waiting == nil || !waiting.Partial {
+			r.opts.Logger.Warn("Some shards have had no write quorum; until senders have caught up, no alert resolves and recording rules are deferred",
+				"from", time.UnixMilli(o.Begin).UTC())
+		}
 	case o.Resumed != 0 && waiting != nil && o.End == waiting.End:
 		if waiting.Resumed == 0 {
 			r.opts.Logger.Warn("Senders are still catching up after an outage; until they have, no alert resolves and recording rules are deferred",
@@ -160,11 +177,14 @@ func judge(now int64, v *ledger.View, a arrival.Report, grace gracePeriod) *ledg
 		}
 		return &ledger.Command{Outage: &o}
 	}
+	if o := partialOutage(now, v, a); o != nil {
+		return &ledger.Command{Outage: o}
+	}
 	quiet := waiting == nil && nothingComes(now, v.Alive.Quiet, a) // A backlog may have no new samples.
 	if v.Alive.At < a.Newest || v.Alive.Quiet != quiet || now-lived >= signs.Milliseconds() {
 		return &ledger.Command{Alive: &ledger.Alive{At: now, Quiet: quiet}}
 	}
-	if waiting == nil {
+	if waiting == nil || waiting.Partial && a.NoQuorum.Ongoing {
 		return nil
 	}
 	o := *waiting
@@ -350,7 +370,7 @@ func coverageAt(outages []ledger.Outage, looks int64, grace time.Duration, quiet
 			if (long || o.Promotion) && looks <= o.End+grace.Milliseconds() {
 				s.holdBefore = o.End
 				// Some targets were not scraped yet, so absent() would return a false result.
-				unscraped := quiet || o.Promotion && looks <= o.End+outage.Milliseconds()
+				unscraped := quiet && !o.Partial || o.Promotion && looks <= o.End+outage.Milliseconds()
 				s.noAlerts = s.noAlerts || long && unscraped
 			}
 			continue

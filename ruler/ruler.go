@@ -104,6 +104,9 @@ func (r *Ruler) Run(ctx context.Context) error {
 	parts.Go(func() { r.proposeFiles(ctx) })
 	parts.Go(func() { r.lead(ctx) })
 	parts.Go(func() { r.endSeries(ctx) })
+	if r.opts.Writable != nil {
+		parts.Go(func() { r.watchQuorum(ctx) })
+	}
 	r.follow(ctx)
 	parts.Wait()
 	return nil

@@ -31,6 +31,9 @@ type Log struct {
 	recent  int64 // last arrival of a new sample, 0 for never
 	spans   [spans]span
 
+	writable int64 // last time at which all shards had a write quorum, 0 for never
+	gap      QuorumGap
+
 	asked    int64                // last request for a report about an outage
 	followed map[uint64]*progress // by Series.Key
 }
@@ -57,10 +60,10 @@ func (l *Log) Came(now, newest int64, times iter.Seq[[]int64]) {
 	if newest > now-Young.Milliseconds() {
 		l.recent = now
 	}
-	if l.failing == 0 && now > l.able+l.noting.Milliseconds() {
+	before := max(l.able, l.gap.To) // No outage has later samples.
+	if l.failing == 0 && now > before+l.noting.Milliseconds() {
 		return
 	}
-	before := l.able // No outage has later samples.
 	if l.failing != 0 {
 		before = now
 	}
@@ -136,7 +139,7 @@ func (l *Log) Report(now, from, to int64) Report {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.look(now)
-	r := Report{Since: l.since, Newest: l.since, Able: l.able, Failed: min(l.failed, now), Recent: l.recent, Follows: true}
+	r := Report{Since: l.since, Newest: l.since, Able: l.able, Failed: min(l.failed, now), Recent: l.recent, Follows: true, NoQuorum: l.gap}
 	if from != 0 {
 		l.asked = now
 		r.Late, r.Gained = l.backlog(from)
@@ -171,6 +174,8 @@ type Report struct {
 	Gained int64 `json:"gained,omitempty"`
 	// Follows is set if all nodes follow backlogs. Those of release 0.3.0 do not.
 	Follows bool `json:"follows,omitempty"`
+	// NoQuorum is the last time in which all nodes have seen shards without a write quorum.
+	NoQuorum QuorumGap `json:"noQuorum,omitzero"`
 }
 
 // Merge combines two reports.
@@ -179,6 +184,7 @@ func (r Report) Merge(o Report) Report {
 		Since: min(r.Since, o.Since), Newest: max(r.Newest, o.Newest), Able: min(r.Able, o.Able), Failed: max(r.Failed, o.Failed),
 		Recent: max(r.Recent, o.Recent), Last: max(r.Last, o.Last), Oldest: older(r.Oldest, o.Oldest),
 		Late: max(r.Late, o.Late), Gained: max(r.Gained, o.Gained), Follows: r.Follows && o.Follows,
+		NoQuorum: r.NoQuorum.intersect(o.NoQuorum),
 	}
 }
 

@@ -13,7 +13,7 @@ const (
 	keepOutages = 24 * time.Hour
 )
 
-// Outage is a time in which no node could ingest samples, in Unix milliseconds.
+// Outage is a time in which senders could not deliver their samples, in Unix milliseconds.
 type Outage struct {
 	Begin int64 `json:"begin"`
 	End   int64 `json:"end"`
@@ -32,6 +32,8 @@ type Outage struct {
 	Mixed bool `json:"mixed,omitempty"`
 	// Promotion is set if the cluster was a standby before End. However short the outage, its senders have yet to find it.
 	Promotion bool `json:"promotion,omitempty"`
+	// Partial is set if only some shards had no write quorum. Resumed is then set from the start.
+	Partial bool `json:"partial,omitempty"`
 }
 
 // Alive records until when nodes are known to have ingested samples, in Unix milliseconds.

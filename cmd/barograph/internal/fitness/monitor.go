@@ -74,6 +74,21 @@ func (m *Monitor) Unfit() map[placement.NodeID]State { return m.view.Load().unfi
 // Fit reports whether a node is not known to be unfit. A standalone node always counts as fit.
 func (m *Monitor) Fit(id placement.NodeID) bool { return m.Unfit()[id] == Fit }
 
+// Writable reports whether every shard has a write quorum among the live nodes whose disks work.
+func (m *Monitor) Writable(cluster peers.Peers) bool {
+	p := cluster.Placement()
+	if p == nil {
+		return false
+	}
+	working := map[placement.NodeID]bool{}
+	for _, n := range p.Nodes {
+		if state := m.Unfit()[n.ID]; cluster.Alive(n.ID) && state != Full && state != Stalled {
+			working[n.ID] = true
+		}
+	}
+	return len(working) == len(p.Nodes) || nodeSet(func(id placement.NodeID) bool { return working[id] }).canWrite(p)
+}
+
 // Withdrawn reports whether clients should use other nodes: this one is unfit, and fit ones accept writes to all shards.
 func (m *Monitor) Withdrawn() bool {
 	v := m.view.Load()
