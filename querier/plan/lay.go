@@ -174,11 +174,26 @@ func (y *layer) merge(s series.Shard, all []replica, t timeRange) {
 	case y.suffice(s, some, t):
 	case y.hasExpired(s, some, t):
 		y.missExpired(s, t)
+	case y.lossBesideDownNode(s, some, t):
+		y.miss(s, t, coverage.OnDownNode, whyLostBesideDownNode)
 	case slices.ContainsFunc(some, func(r replica) bool { return !free(r.forgot, t) }):
 		y.miss(s, t, coverage.Unreachable, fmt.Sprintf("the reachable replicas have lost samples; %d without losses are needed", enough))
 	default:
 		y.miss(s, t, coverage.Unreachable, fmt.Sprintf("the reachable replicas have gaps, and %d replicas are needed to fill them", enough))
 	}
+}
+
+const whyLostBesideDownNode = "a reachable replica has lost samples that a node which is down may still have"
+
+// lossBesideDownNode reports whether some replicas, of which one is intact, would suffice if others had not lost samples, while a
+// further one is down. A sample is then missing only if it is among the lost ones and the intact replica has missed it too.
+func (y *layer) lossBesideDownNode(s series.Shard, some []replica, t timeRange) bool {
+	isIntact := func(r replica) bool { return free(r.forgot, t) }
+	isDown := func(node int32) bool { return !y.alive[node] }
+	keepsThatTime := func(id placement.NodeID) bool {
+		return slices.ContainsFunc(some, func(r replica) bool { return r.node == y.place[id] && free(r.expired, t) })
+	}
+	return slices.ContainsFunc(some, isIntact) && slices.ContainsFunc(y.whole[s], isDown) && y.placement.Suffice(s, keepsThatTime)
 }
 
 func isExpired(g *placement.Gap) bool { return g.Kind == placement.Expired }

@@ -98,7 +98,11 @@ func CoverageOf(missing []Missing) coverage.Coverage {
 
 // Refused returns the entries of a list that a policy does not accept.
 func Refused(policy coverage.Policy, missing []Missing) []Missing {
-	return slices.DeleteFunc(slices.Clone(missing), func(m Missing) bool { return policy.Accepts(m.Cause) })
+	return slices.DeleteFunc(slices.Clone(missing), func(m Missing) bool {
+		// A new replica would count as complete, although it may lack samples that the node which is down still has.
+		mustWait := policy == coverage.Move && m.Why == whyLostBesideDownNode
+		return policy.Accepts(m.Cause) && !mustWait
+	})
 }
 
 // Temporary returns the entries of a list for which a query fails, and should be retried.

@@ -334,7 +334,7 @@ func (m *losing) oldVolumeBesideADeadNode() {
 	m.write(survivor)
 	require.True(m.t, m.answers(n, m.late))
 	require.Contains(m.t, m.bodyOf(n, "/api/v1/query?query=count(last_over_time(some[10s]))"), fmt.Sprintf(`,"%d"]`, someSeries))
-	require.Contains(m.t, m.countAt(n, time.Now()), "the reachable replicas have lost samples")
+	require.Contains(m.t, m.countAt(n, time.Now()), `"cause":"on_down_node"`)
 
 	m.start(dead)
 	m.requireWhole()

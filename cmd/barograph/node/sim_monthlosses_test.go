@@ -41,7 +41,6 @@ func (l dataLoss) run(m *month, extent faultExtent) {
 	}
 
 	// The operator goes from node to node by the startup probe alone.
-	struck := time.Now()
 	for _, n := range m.chooseSick(extent) {
 		if extent == besideDead {
 			m.model.beginOutage()
@@ -50,10 +49,8 @@ func (l dataLoss) run(m *month, extent faultExtent) {
 	}
 
 	if extent == besideDead {
-		// While the loss is within the lookback, rules fail so slowly that their group skips timestamps. Only after that would
-		// pushed groups vanish if they were no longer repeated.
+		// Only after the lookback would pushed groups vanish if they were no longer repeated.
 		time.Sleep(overLookback)
-		m.model.noteShutdown(struck)
 		m.endure(m.checkNoWrongResult)
 		if m.step.hour {
 			m.sending.receiver.expectLateSamples()
