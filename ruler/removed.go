@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -35,8 +36,8 @@ const (
 
 // ending is the progress of ending the series of a former group.
 type ending struct {
-	remaining []output  // still to be checked
-	next      time.Time // time of the next attempt, after an error
+	remaining []selection // still to be checked
+	next      time.Time   // time of the next attempt, after an error
 	failures  int
 }
 
@@ -92,13 +93,27 @@ func outputs(owner string, r *rules.Rule) []output {
 	return []output{{owner, alert.SeriesName, r.Name}, {owner, alert.ForSeriesName, r.Name}}
 }
 
-// String returns the selector of the series.
-func (w output) String() string {
-	s := "{" + labels.MustNewMatcher(labels.MatchEqual, model.MetricNameLabel, w.metric).String()
+// selection is the series of an output that have some labels.
+type selection struct {
+	output
+	with labels.Labels // including the metric name
+}
+
+func (w output) selection(with labels.Labels) selection {
+	all := labels.NewBuilder(with).Set(model.MetricNameLabel, w.metric)
 	if w.alert != "" {
-		s += "," + labels.MustNewMatcher(labels.MatchEqual, labels.AlertName, w.alert).String()
+		all.Set(labels.AlertName, w.alert)
 	}
-	return s + "}"
+	return selection{w, all.Labels()}
+}
+
+// String returns the selector of the series.
+func (s selection) String() string {
+	var matchers []string
+	s.with.Range(func(l labels.Label) {
+		matchers = append(matchers, labels.MustNewMatcher(labels.MatchEqual, l.Name, l.Value).String())
+	})
+	return "{" + strings.Join(matchers, ",") + "}"
 }
 
 // reached returns, for each output, the timestamp that all groups writing it have passed.
@@ -139,7 +154,7 @@ func (r *Ruler) end(ctx context.Context, view *ledger.View, l *ledger.RemovedGro
 		return false
 	}
 	var failed error
-	e.remaining = slices.DeleteFunc(e.remaining, func(w output) bool {
+	e.remaining = slices.DeleteFunc(e.remaining, func(w selection) bool {
 		if failed != nil {
 			return false
 		}
@@ -155,9 +170,9 @@ func (r *Ruler) end(ctx context.Context, view *ledger.View, l *ledger.RemovedGro
 	return len(e.remaining) == 0
 }
 
-// ended returns the outputs of rules that were removed from the group or have another expression now. All rules count
+// ended returns the series of rules that were removed from the group or have another expression now. All rules count
 // if the group has changed between local and global, since their results have other labels then.
-func (r *Ruler) ended(view *ledger.View, l *ledger.RemovedGroup, read *rules.Group) []output {
+func (r *Ruler) ended(view *ledger.View, l *ledger.RemovedGroup, read *rules.Group) []selection {
 	there := map[rules.ID]string{}
 	if g := view.Group(l.Key); g != nil && g.Mode.IsGlobal() == l.Mode.IsGlobal() {
 		if p := r.parse(g); p.err == nil {
@@ -166,24 +181,28 @@ func (r *Ruler) ended(view *ledger.View, l *ledger.RemovedGroup, read *rules.Gro
 			}
 		}
 	}
-	all := map[output]bool{}
+	all := map[output]selection{}
 	for i := range read.Rules {
 		if rule := &read.Rules[i]; there[rule.ID] != rule.Query() {
 			for _, w := range outputs(l.Key.Owner, rule) {
-				all[w] = true
+				with := fixedLabels(rule)
+				if earlier, ok := all[w]; ok {
+					with = commonLabels(with, earlier.with)
+				}
+				all[w] = w.selection(with)
 			}
 		}
 	}
-	return slices.Collect(maps.Keys(all))
+	return slices.Collect(maps.Values(all))
 }
 
 // markEnded marks the series stale that have a sample of the group, last evaluated at that time, and none since. It returns
 // false while more may still be written.
-func (r *Ruler) markEnded(ctx context.Context, g *rules.Group, at int64, what output, reached map[output]int64) (done bool, err error) {
+func (r *Ruler) markEnded(ctx context.Context, g *rules.Group, at int64, what selection, reached map[output]int64) (done bool, err error) {
 	interval, offset := g.Interval.Milliseconds(), g.QueryOffset.Milliseconds()
 	until := at - offset + 2*interval
 	early := func(until int64) bool {
-		by, ok := reached[what]
+		by, ok := reached[what.output]
 		return ok && by < until || r.opts.Clock.Since(time.UnixMilli(until+offset)) < inHand
 	}
 	if early(until) {

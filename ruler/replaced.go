@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/value"
 
@@ -26,11 +25,14 @@ const replacedLookback = 5 * time.Minute
 
 // replacement is the state of one evaluation for ending the series of an output that new rules have taken over.
 type replacement struct {
-	// former are the groups whose series end, and oldest is the start of the time range that is searched for them.
-	former []*rules.Group
-	oldest int64
-	// undecided are the rules that may continue series: those of other groups, and those of this one that have no result yet.
+	*succession
+	// former are the rules whose series end. They include the orphans, unless those must wait or have been dealt with.
+	former                    []formerRule
+	hasOrphans, awaitsOrphans bool
+	// undecided are the rules of this group that may continue series, and have no result yet.
 	undecided []*rules.Rule
+	// failed is set if the series could not be read, or the markers not be written.
+	failed bool
 
 	// markers are the stale markers that have been neither written nor ruled out. They are nil before the storage has been read.
 	markers map[labels.Labels]Sample
@@ -85,74 +87,67 @@ func (r *Ruler) addedOutputs(view *ledger.View, g *ledger.Group, read *rules.Gro
 	return added
 }
 
-// replacements returns the outputs in which new rules of the group replace removed ones. Once the leader has ended all series of
-// those, the rules no longer count as new.
+// replacements returns the outputs in which new rules of the group replace removed ones.
 func (u *runner) replacements() map[output]*replacement {
 	if len(u.added) == 0 || u.opts.Last == nil {
 		return nil
 	}
 
+	successions := u.successions()
 	view, _ := u.opts.Ledger.View()
 	all := map[output]*replacement{}
-	for _, removed := range view.Removed {
-		if removed.Marked || removed.Key.Owner != u.group.Owner {
-			continue
-		}
-		p := u.parse(removed.Group)
-		if p.err != nil {
+	for w := range u.added {
+		s := successions[w]
+		if s == nil {
+			delete(u.added, w)
 			continue
 		}
 
-		oldest := min(removed.At, removed.Recorded()) - (p.group.QueryOffset + p.group.Interval + replacedLookback).Milliseconds()
-		for w := range outputsWithout(p.group, sharedRules(u.group, p.group)) {
-			if !u.added[w] {
-				continue
-			}
-			if all[w] == nil {
-				all[w] = &replacement{oldest: oldest}
-			}
-			all[w].former = append(all[w].former, p.group)
-			all[w].oldest = min(all[w].oldest, oldest)
+		r := &replacement{succession: s, former: s.edited[u.group.Key]}
+		switch endedBy := s.orphansEndedBy.Load(); {
+		case len(s.orphans) == 0, endedBy != nil && endedBy != u.group:
+		case s.othersEvaluated(view, u.group.Key):
+			r.hasOrphans = true
+			r.former = slices.Concat(r.former, s.orphans)
+		default: // It is unknown which new rule succeeds which orphan, and ending a series before its successor begins leaves a gap.
+			r.awaitsOrphans = true
 		}
-	}
-	if len(all) == 0 {
-		u.added = nil
-		return nil
+		all[w] = r
 	}
 
-	u.addWriters(view, all)
+	for i := range u.group.Rules {
+		rule := &u.group.Rules[i]
+		for _, w := range outputs(u.group.Owner, rule) {
+			if r := all[w]; r != nil {
+				r.undecided = append(r.undecided, rule)
+			}
+		}
+	}
 	return all
 }
 
-// addWriters adds the current rules that write each output.
-func (u *runner) addWriters(view *ledger.View, all map[output]*replacement) {
-	add := func(g *rules.Group) {
-		for i := range g.Rules {
-			for _, w := range outputs(g.Owner, &g.Rules[i]) {
-				if all[w] != nil {
-					all[w].undecided = append(all[w].undecided, &g.Rules[i])
-				}
-			}
+// finishReplacements stops the search for the series that an evaluation has ended. It is repeated only if a former rule may still
+// have been running on another node.
+func (u *runner) finishReplacements(e *evaluation) {
+	formerHaveStopped := time.UnixMilli(e.out.Began).Sub(u.started) >= inHand
+	for w, r := range e.replaced {
+		if r.failed || len(r.undecided) > 0 {
+			continue
+		}
+		if r.hasOrphans && len(r.markers) == 0 {
+			r.orphansEndedBy.Store(u.group)
+		}
+		if formerHaveStopped && !r.awaitsOrphans {
+			delete(u.added, w)
 		}
 	}
-	add(u.group)
+}
 
-	for _, g := range view.Groups {
-		if g.Key.Owner != u.group.Owner || g.Key == u.group.Key {
-			continue
-		}
-		p := u.parse(g)
-		if p.err != nil {
-			continue
-		}
-		add(p.group)
-
-		// If several groups have new rules of one name, it is unknown which succeeds which. To leave no gap, each ends only
-		// the series of its own former text until all have been evaluated.
-		for w := range outputsWithout(p.group, reported(g)) {
-			if all[w] != nil {
-				all[w].former = slices.DeleteFunc(all[w].former, func(former *rules.Group) bool { return former.Key != u.group.Key })
-			}
+// retryReplacements is called if the samples of a rule, and thus the markers among them, could not be written.
+func (e *evaluation) retryReplacements(rule *rules.Rule) {
+	for _, w := range outputs(e.group.Owner, rule) {
+		if r := e.replaced[w]; r != nil {
+			r.failed = true
 		}
 	}
 }
@@ -192,7 +187,8 @@ func (e *evaluation) endReplaced(ctx context.Context, results []result) {
 	for w, res := range last {
 		r := e.replaced[w]
 		for ls, marker := range r.markers {
-			if !slices.ContainsFunc(r.undecided, func(other *rules.Rule) bool { return mayWrite(other, ls) }) {
+			mayContinue := slices.ContainsFunc(r.undecided, func(other *rules.Rule) bool { return mayWrite(other, ls) })
+			if !mayContinue && !r.othersMayWrite(e.group.Key, ls) {
 				res.samples = append(res.samples, marker)
 				delete(r.markers, ls)
 			}
@@ -208,19 +204,26 @@ func (e *evaluation) replacedMarkers(ctx context.Context, w output, r *replaceme
 		return markers
 	}
 
+	oldest, common := r.former[0].oldest, fixedLabels(r.former[0].Rule)
+	for _, former := range r.former[1:] {
+		oldest = min(oldest, former.oldest)
+		common = commonLabels(common, fixedLabels(former.Rule))
+	}
+	selected := w.selection(common)
+
 	ctx, cancel := context.WithTimeout(ctx, e.opts.Timeout)
 	defer cancel()
-	with := labels.NewBuilder(labels.EmptyLabels()).Set(model.MetricNameLabel, w.metric).Set(labels.AlertName, w.alert).Labels()
-	stored, err := e.opts.Last(ctx, with, r.oldest, max(e.queryTime(), e.opts.Clock.Now().UnixMilli()))
+	stored, err := e.opts.Last(ctx, selected.with, oldest, max(e.queryTime(), e.opts.Clock.Now().UnixMilli()))
 	if err != nil {
-		e.opts.Logger.Debug("Could not look for the series of replaced rules", "group", e.group.Key.String(), "series", w.String(), "err", err)
+		r.failed = true
+		e.opts.Logger.Debug("Could not look for the series of replaced rules", "group", e.group.Key.String(), "series", selected.String(), "err", err)
 		return markers
 	}
 
 	for _, s := range stored {
-		wroteIt := func(g *rules.Group) bool {
-			at := s.At + g.QueryOffset.Milliseconds()
-			return g.At(at) == at
+		wroteIt := func(former formerRule) bool {
+			at := s.At + former.group.QueryOffset.Milliseconds()
+			return former.group.At(at) == at
 		}
 		if value.IsStaleNaN(s.Value) || !slices.ContainsFunc(r.former, wroteIt) || !e.scope().Contains(s.Labels.Get) {
 			continue
@@ -230,18 +233,4 @@ func (e *evaluation) replacedMarkers(ctx context.Context, w output, r *replaceme
 		markers[s.Labels] = Sample{Labels: s.Labels, At: max(e.queryTime(), s.At+1), Value: staleMarker}
 	}
 	return markers
-}
-
-// mayWrite reports whether the labels of a rule allow it to write a series of its output. Those of an alerting rule are templates,
-// which may expand to anything.
-func mayWrite(r *rules.Rule, series labels.Labels) bool {
-	if r.Kind == rules.Alerting {
-		return true
-	}
-
-	possible := true
-	r.Labels.Range(func(l labels.Label) {
-		possible = possible && series.Get(l.Name) == l.Value
-	})
-	return possible
 }

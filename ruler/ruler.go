@@ -3,6 +3,7 @@ package ruler
 import (
 	"context"
 	"maps"
+	"reflect"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -28,6 +29,7 @@ type Ruler struct {
 	proposals          chan proposal
 	settings           atomic.Pointer[settings]
 	writers            atomic.Pointer[writers] // see globalWriters
+	successionCache    successionCache
 	isRunning          atomic.Bool
 	// Capacity 1: the settings have changed.
 	applied, filesApplied chan struct{}
@@ -42,7 +44,15 @@ type settings struct {
 	Settings
 	digest  string // of the files
 	summary rollout.Set
-	absent  *sync.Map // see absentNodes
+	// revision changes with anything but the files. Until then, a reload neither parses nor interrupts unchanged groups.
+	revision int
+	absent   *sync.Map // see absentNodes
+}
+
+func (s *settings) withoutFiles() Settings {
+	rest := s.Settings
+	rest.Files = nil
+	return rest
 }
 
 // text identifies a version of a group's text.
@@ -81,6 +91,12 @@ func (r *Ruler) Apply(s Settings) {
 	s.Files = slices.Clone(s.Files) // The caller may reuse its list.
 	next := &settings{Settings: s, digest: digest(s.Files), absent: r.absentNodes()}
 	next.summary = rollout.Summarize(next.groups())
+	if last := r.settings.Load(); last != nil {
+		next.revision = last.revision
+		if !reflect.DeepEqual(last.withoutFiles(), next.withoutFiles()) {
+			next.revision++
+		}
+	}
 	if r.opts.Rollout != nil {
 		if err := r.opts.Rollout.Publish(next.summary); err != nil {
 			r.opts.Logger.Warn("Could not tell the other nodes about the rule files; reload to try again", "err", err)
@@ -148,7 +164,7 @@ func (r *Ruler) follow(ctx context.Context) {
 				continue
 			}
 			old, p := all[g.Key], r.parse(g)
-			if old != nil && old.lease == g.Lease && old.edit == g.Edit && old.settings == p.settings {
+			if old != nil && old.lease == g.Lease && old.edit == g.Edit && old.settings.revision == p.settings.revision {
 				continue
 			}
 			all[g.Key] = r.start(ctx, &ended, g, p, old, r.planStateTransfer(g, p, places))
@@ -206,10 +222,10 @@ func (r *Ruler) parse(g *ledger.Group) *parsed {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	t := text{g.Key, g.Edit}
-	if p := r.parsed[t]; p != nil && p.settings == s {
+	if p := r.parsed[t]; p != nil && p.settings.revision == s.revision {
 		return p
 	}
-	p := &parsed{settings: s}
+	p := &parsed{settings: &settings{Settings: s.withoutFiles(), revision: s.revision}} // It may outlast many versions of the files.
 	p.group, p.err = rules.Parse(g.Key.Namespace, rules.Text{Name: g.Key.Name, YAML: g.YAML}, s.Rules)
 	if p.err != nil {
 		r.opts.Logger.Error("Could not parse a rule group; it is not evaluated", "group", g.Key.String(), "err", p.err)

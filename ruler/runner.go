@@ -50,7 +50,8 @@ type runner struct {
 	unwritable unwritable
 
 	// added has the outputs of the group's new rules, for as long as they may have to end the series of removed ones.
-	added map[output]bool
+	added   map[output]bool
+	started time.Time
 
 	// madeUp is the time up to which skipped timestamps have been made up for at an active site. It is 0 before that is known.
 	madeUp int64
@@ -73,6 +74,7 @@ func (r *Ruler) newRunner(g *ledger.Group, p *parsed, before *runner) *runner {
 		labelCheck: labelCheck{label: p.settings.RegionLabel, warned: map[rules.ID]bool{}},
 		memory:     r.remember(g, before),
 		account:    &seriesAccount{budget: r.budget},
+		started:    time.Now(),
 	}
 	u.cheap = g.At != 0 && wasCheap(g.Mode, min(g.Cost, g.Seconds), g.Seconds)
 	if before != nil {
@@ -300,6 +302,7 @@ func (u *runner) evaluate(ctx context.Context, e *evaluation) {
 	if ctx.Err() != nil || e.out.Paused {
 		return
 	}
+	u.finishReplacements(e)
 	u.cheap = wasCheap(u.group.Mode, e.out.Cost, e.out.Seconds)
 	u.metrics.lateness.Observe(late.Seconds())
 	u.metrics.took.Observe(e.out.Seconds)

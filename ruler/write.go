@@ -44,6 +44,7 @@ func (e *evaluation) write(ctx context.Context) {
 		if !together {
 			if err := e.writeOne(ctx, res); err != nil {
 				e.failed(ctx, res.index, err)
+				e.retryReplacements(res.rule)
 				e.acceptAlerts(res.rule, res.alerts, res.found)
 				continue
 			}
