@@ -93,6 +93,7 @@ func (s *settings) ruleFlags(fs *flag.FlagSet) {
 	fs.IntVar(&s.rules.groups, "groups", 1000, "groups of ten rules")
 	fs.DurationVar(&s.rules.interval, "group-interval", 30*time.Second, "interval of the groups")
 	fs.DurationVar(&s.rules.span, "for", 2*time.Minute, "time that rules are measured")
+	fs.BoolVar(&s.rules.canary, "canary", false, "afterwards, time an alert through a storm, a change of all groups, heavy queries and a killed leader")
 }
 
 func (s *settings) scrapeFlags(fs *flag.FlagSet) {

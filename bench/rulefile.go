@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 )
 
@@ -46,6 +47,57 @@ func ruleFile(groups int, machines int64, interval time.Duration) string {
 		).Replace(rulesOfGroup))
 	}
 	return out.String()
+}
+
+// canaryGroups are the groups of the canary and the storm. Their arguments are the interval and the length of an event in seconds.
+const canaryGroups = `
+- name: canary
+  interval: %[1]ds
+  rules:
+  - {alert: Canary, labels: {severity: page}, expr: 'bench_canary > 0'}
+- name: storm
+  interval: %[1]ds
+  rules:
+  - alert: Storm
+    expr: last_over_time(bench_crashing[%[2]ds]) > 0
+    labels: {severity: warning}
+    annotations: {summary: "{{ $labels.namespace }}/{{ $labels.pod }} is crashing", description: "{{ $labels.container }} has restarted {{ $value }} times."}
+`
+
+// groupsPerFile keeps the files far below the limit on their size.
+const groupsPerFile = 500
+
+// ruleCluster has the servers that evaluate rules, and the folder of their files.
+type ruleCluster struct {
+	run      ruleRun
+	nodes    []*server
+	dir      string
+	machines int64
+}
+
+// load writes the files, with a revision among the labels of all rules, and reloads the servers.
+func (c *ruleCluster) load(revision int) error {
+	text := ruleFile(c.run.groups, c.machines, c.run.interval)
+	if c.run.canary {
+		seconds := max(1, int(c.run.interval.Seconds()))
+		text += fmt.Sprintf(canaryGroups, seconds, eventIntervals*seconds)
+	}
+	text = strings.ReplaceAll(text, "labels: {", fmt.Sprintf("labels: {revision: r%d, ", revision))
+
+	const groupStart = "\n- name:"
+	files := slices.Collect(slices.Chunk(strings.Split(text, groupStart)[1:], groupsPerFile))
+	for i, groups := range files {
+		content := "groups:" + groupStart + strings.Join(groups, groupStart)
+		if err := os.WriteFile(filepath.Join(c.dir, fmt.Sprintf("rules%d.yml", i)), []byte(content), 0o644); err != nil {
+			return err
+		}
+	}
+	for _, s := range c.nodes {
+		if err := s.cmd.Process.Signal(syscall.SIGHUP); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // withRules makes a target load rule files. It adds them to the target's configuration file, or gives the target a new

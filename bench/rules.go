@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -19,6 +18,7 @@ type ruleRun struct {
 	series   int
 	interval time.Duration
 	span     time.Duration
+	canary   bool
 }
 
 const (
@@ -51,6 +51,7 @@ type ruleResult struct {
 	punctuality *punctuality
 	longest     float64 // duration of the slowest group's last evaluation in seconds
 	groups      []int   // number of groups on each node
+	canary      *canary // nil unless it was timed
 }
 
 // runRules measures one target after another with the same rules, and prints a table.
@@ -67,6 +68,11 @@ func (c *config) runRules(ctx context.Context, out io.Writer, r ruleRun) error {
 		results = append(results, res)
 	}
 	r.print(out, results)
+	for _, res := range results {
+		if res.canary != nil {
+			res.canary.print(out)
+		}
+	}
 	return nil
 }
 
@@ -79,7 +85,16 @@ func (c *config) measureRules(ctx context.Context, t target, r ruleRun) (*ruleRe
 	if dir, err = filepath.Abs(dir); err != nil {
 		return nil, err
 	}
-	file := filepath.Join(dir, "rules.yml")
+	res := &ruleResult{name: t.name + " " + version(ctx, t)}
+	r.canary = r.canary && t.name == "barograph"
+	if r.canary {
+		res.canary, err = newCanary(dir)
+		defer res.canary.webhook.Close()
+		if err != nil {
+			return nil, err
+		}
+		t = res.canary.configure(t)
+	}
 	nodes, err := startEvaluators(ctx, withRules(t, filepath.Join(dir, "rule*.yml")), dir)
 	defer func() {
 		for _, s := range nodes {
@@ -100,7 +115,6 @@ func (c *config) measureRules(ctx context.Context, t target, r ruleRun) (*ruleRe
 	if err := feed(ctx, nodes, rec, 0, past); err != nil {
 		return nil, err
 	}
-	res := &ruleResult{name: t.name + " " + version(ctx, t)}
 	if t.name == "barograph" {
 		res.name += ", " + ruleLayout.String()
 	}
@@ -109,8 +123,11 @@ func (c *config) measureRules(ctx context.Context, t target, r ruleRun) (*ruleRe
 	g.Go(func() error { return feed(ctx, nodes, rec, past, len(rec.requests)) })
 	g.Go(func() error {
 		defer cancel()
-		text := ruleFile(r.groups, max(1, rec.machines-1), r.interval) // The last machine may lack some series.
-		return res.measure(ctx, nodes, r, func() error { return os.WriteFile(file, []byte(text), 0o644) })
+		cluster := &ruleCluster{run: r, nodes: nodes, dir: dir, machines: max(1, rec.machines-1)} // The last machine may lack some series.
+		if err := res.measure(ctx, nodes, r, func() error { return cluster.load(1) }); err != nil || !r.canary {
+			return err
+		}
+		return cluster.timeCanary(ctx, res.canary)
 	})
 	return res, g.Wait()
 }
@@ -134,7 +151,7 @@ func startEvaluators(ctx context.Context, t target, dir string) ([]*server, erro
 // measure first measures the servers without rules, and then loads the rules. It waits until each group has been
 // evaluated, and for one more interval, in which a cluster spreads the groups by their cost. Then it measures the
 // evaluations.
-func (res *ruleResult) measure(ctx context.Context, nodes []*server, r ruleRun, write func() error) error {
+func (res *ruleResult) measure(ctx context.Context, nodes []*server, r ruleRun, loadRules func() error) error {
 	before, err := stateOfRules(ctx, nodes)
 	if err != nil {
 		return err
@@ -148,13 +165,8 @@ func (res *ruleResult) measure(ctx context.Context, nodes []*server, r ruleRun, 
 	}
 	res.idle = time.Duration(float64(idle.cpu-before.cpu) / idle.at.Sub(before.at).Seconds())
 	progress("load %d rules in %d groups", r.groups*perGroup, r.groups)
-	if err := write(); err != nil {
+	if err := loadRules(); err != nil {
 		return err
-	}
-	for _, s := range nodes {
-		if err := s.cmd.Process.Signal(syscall.SIGHUP); err != nil {
-			return err
-		}
 	}
 	if err := r.await(ctx, nodes); err != nil {
 		return err
@@ -251,6 +263,9 @@ func pause(ctx context.Context, d time.Duration) bool {
 func (c *config) encodeLive(r ruleRun) (*recording, error) {
 	p := plan{series: r.series, perSeries: 1, interval: c.interval.Milliseconds(), batch: c.batch, conns: 1, seed: c.seed, live: true}
 	p.rounds = int((ruleHistory+ruleIdle+r.patience()+2*r.interval+r.span)/c.interval) + 2
+	if r.canary {
+		p.rounds += (len(ruleEvents) + 1) * int(1+eventIntervals*r.interval/c.interval)
+	}
 	p.end = time.Now().Add(-ruleHistory).UnixMilli() + int64(p.rounds)*p.interval
 	return record(c.dir, p)
 }
@@ -271,7 +286,7 @@ func feed(ctx context.Context, to []*server, rec *recording, from, until int) er
 		if buf, err = rec.body(rec.requests[i], buf); err != nil {
 			return err
 		}
-		if err := push(ctx, to[i%len(to)], buf); err != nil {
+		if err := pushToAny(ctx, to, i, buf); err != nil {
 			if ctx.Err() != nil {
 				return nil
 			}
@@ -279,4 +294,14 @@ func feed(ctx context.Context, to []*server, rec *recording, from, until int) er
 		}
 	}
 	return nil
+}
+
+// pushToAny sends a request to the server whose turn it is, and to the next ones if that fails, as a load balancer would.
+func pushToAny(ctx context.Context, to []*server, turn int, body []byte) (err error) {
+	for i := range to {
+		if err = push(ctx, to[(turn+i)%len(to)], body); err == nil {
+			break
+		}
+	}
+	return err
 }
