@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -76,8 +77,10 @@ type Finalizer struct {
 	opts    Options
 	started time.Time
 
+	saving sync.Mutex // guards cached, and its file
+	cached protocol.Cached
+
 	// The remaining fields belong to Run.
-	cached    protocol.Cached
 	since     time.Time // see announcement
 	sawOlder  bool      // At the last check, a node ran an earlier release.
 	published []byte
@@ -117,11 +120,11 @@ func (f *Finalizer) Status() Status {
 	return s.status()
 }
 
-// Finalize ends the trial of this release, and returns when this node knows that. It may be repeated.
+// Finalize ends the trial of this release, and returns when the data directory of this node says so. It may be repeated.
 func (f *Finalizer) Finalize(ctx context.Context) error {
 	status := f.Status()
 	if status.Finalized {
-		return nil
+		return f.saveVersion()
 	}
 	if len(status.WaitingFor) == 0 {
 		status.WaitingFor = f.unresponsive(ctx)
@@ -141,7 +144,7 @@ func (f *Finalizer) Finalize(ctx context.Context) error {
 			return fmt.Errorf("the upgrade is finalized, but this node has not learned that yet: %w", context.Cause(ctx))
 		}
 	}
-	return nil
+	return f.saveVersion()
 }
 
 // unresponsive returns the names of the nodes that do not answer. Gossip takes some seconds to notice a crash.
@@ -179,10 +182,14 @@ func (f *Finalizer) Run(ctx context.Context) error {
 		f.logStatus()
 
 		// Once the version is recorded everywhere, nothing changes before the next upgrade.
-		if f.cached.For(f.opts.Name) == f.opts.Protocol && f.opts.Cluster.Group().Version() == f.opts.Protocol {
+		if f.savedVersion() == f.opts.Protocol && f.opts.Cluster.Group().Version() == f.opts.Protocol {
 			return nil
 		}
 		if !backoff.Sleep(ctx, checkInterval) {
+			// Otherwise an earlier release would open the storage of a node that has stopped right after the finalization.
+			if f.finalized() {
+				_ = f.saveVersion() // Raft has the version too.
+			}
 			return nil
 		}
 	}
@@ -225,6 +232,8 @@ func limitSteps(steps []string) []string {
 }
 
 func (f *Finalizer) saveVersion() error {
+	f.saving.Lock()
+	defer f.saving.Unlock()
 	next := protocol.Cached{Cluster: f.opts.Name, Version: f.opts.Cluster.Version()}
 	if next == f.cached {
 		return nil
@@ -234,6 +243,12 @@ func (f *Finalizer) saveVersion() error {
 	}
 	f.cached = next
 	return nil
+}
+
+func (f *Finalizer) savedVersion() uint8 {
+	f.saving.Lock()
+	defer f.saving.Unlock()
+	return f.cached.For(f.opts.Name)
 }
 
 func (f *Finalizer) finalizeIfDue(ctx context.Context) error {

@@ -20,6 +20,7 @@ func TestUpgradeTrial(t *testing.T) {
 		"node down":  {3, 3, (*simulation).trialWithNodeDown},
 		"from 0.4.0": {1, 1, func(m *simulation) { m.trialOfStandaloneNode(protocol.Release040) }},
 		"two trials": {3, 3, (*simulation).upgradeDuringTrial},
+		"saved":      {3, 3, (*simulation).finalizationIsSaved},
 		"new":        {2, 2, (*simulation).newNodesAreFinalized},
 	}
 	for _, from := range []uint8{protocol.Release060, protocol.Release050} {
@@ -148,6 +149,23 @@ func (m *simulation) trialOfStandaloneNode(from uint8) {
 	require.False(m.t, upgradeOf(n).Finalized)
 	time.Sleep(11 * time.Minute)
 	require.True(m.t, upgradeOf(n).Finalized)
+}
+
+// An earlier release reads the saved version before it opens the storage, and Raft only afterwards.
+func (m *simulation) finalizationIsSaved() {
+	m.restartAs(protocol.Release060, 0)
+	m.restartAs(protocol.Current, 0)
+	requireSaved := func(n *simNode) {
+		saved, err := protocol.ReadCached(n.disk(), n.cfg.Storage.Path)
+		require.NoError(m.t, err)
+		require.EqualValues(m.t, protocol.Current, saved.Version, n.name)
+	}
+
+	m.clusterCommand(m.nodes[0], "finalize", http.StatusOK)
+	requireSaved(m.nodes[0])
+	require.True(m.t, m.eventually(time.Minute, func() bool { return upgradeOf(m.nodes[1]).Finalized }))
+	m.stop(m.nodes[1])
+	requireSaved(m.nodes[1])
 }
 
 // A new cluster has the features of its oldest release.
