@@ -77,7 +77,7 @@ func start(t *testing.T, cmd *exec.Cmd) *process {
 	require.NoError(t, err)
 	defer log.Close()
 	cmd.Stdout, cmd.Stderr = log, log
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	require.NoError(t, cmd.Start())
 	p := &process{cmd: cmd, done: make(chan struct{}), log: log.Name()}
 	go func() {

@@ -66,7 +66,7 @@ func (f *fullRun) run() error {
 		}
 	}
 
-	// The plain tests come first, since they find most faults in a tenth of the time. The packages come last.
+	// The plain tests come first, since they are quick to find most faults. The packages come last.
 	var first, others, packaged []*suite
 	for _, s := range f.pending() {
 		switch {
@@ -123,6 +123,7 @@ func (f *fullRun) runStage(suites []*suite) error {
 func (f *fullRun) make(targets ...string) error {
 	cmd := exec.Command("make", targets...)
 	cmd.Dir = f.record.root
+	cmd.Env = append(cmd.Environ(), "MAKEFLAGS=") // With -i or -n, a failure would count as a pass.
 	cmd.Stdout = f.out
 	cmd.Stderr = f.out
 	if err := cmd.Run(); err != nil {

@@ -193,4 +193,9 @@ func TestChangedPackages(t *testing.T) {
 	require.NoError(t, err)
 	require.ElementsMatch(t, []string{"m/data race [TestA]", "m/edited race [TestA]", "nested invariants [TestA]"},
 		describe(t, c.root, selection{short: true, long: true, dirs: dirs}))
+
+	c.write("go.mod", "module m // edited\n")
+	dirs, err = changedPackages(c.root, "HEAD")
+	require.NoError(t, err)
+	require.Contains(t, dirs, "same")
 }

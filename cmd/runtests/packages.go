@@ -96,6 +96,11 @@ func changedPackages(root, commit string) ([]string, error) {
 
 	var dirs []string
 	for _, file := range slices.Concat(changed, added) {
+		if file == "go.mod" { // A new version of a library may affect any package.
+			for _, dir := range tested {
+				dirs = append(dirs, relative(root, dir))
+			}
+		}
 		for dir := path.Dir(file); dir != "."; dir = path.Dir(dir) {
 			if slices.Contains(tested, filepath.Join(root, dir)) {
 				dirs = append(dirs, dir)

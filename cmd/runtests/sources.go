@@ -5,6 +5,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"go/types"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -141,23 +142,22 @@ func nameOf(fn *ast.FuncDecl) string {
 	return fn.Name.Name
 }
 
-// skipsByFlag reports whether n has the form `if *flag == 0 { t.Skip() }` or `if !*flag { t.Skip() }`.
+// skipsByFlag reports whether n is like `if *flag == 0 { t.Skip() }`. A sample of seeds does not count.
 func skipsByFlag(n ast.Node) bool {
 	stmt, ok := n.(*ast.IfStmt)
 	if !ok {
 		return false
 	}
-	operand := stmt.Cond
-	switch cond := stmt.Cond.(type) {
-	case *ast.UnaryExpr:
-		operand = cond.X
-	case *ast.BinaryExpr:
-		operand = cond.X
+	isFlag := func(n ast.Node) bool {
+		_, dereferences := n.(*ast.StarExpr)
+		return dereferences
 	}
-	if _, isFlag := operand.(*ast.StarExpr); !isFlag {
+	if !slices.ContainsFunc(slices.Collect(ast.Preorder(stmt.Cond)), isFlag) {
 		return false
 	}
-	return slices.ContainsFunc(slices.Collect(ast.Preorder(stmt.Body)), func(n ast.Node) bool { return calls(n, "Skip") || calls(n, "Skipf") })
+	return slices.ContainsFunc(slices.Collect(ast.Preorder(stmt.Body)), func(n ast.Node) bool {
+		return (calls(n, "Skip") || calls(n, "Skipf")) && !sampledSeeds.MatchString(types.ExprString(n.(ast.Expr)))
+	})
 }
 
 func (g callGraph) add(fn *ast.FuncDecl) {

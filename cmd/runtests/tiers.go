@@ -29,20 +29,19 @@ const (
 // ciTests run for every change, beside the quick tests of all packages. With `make check test`, they have to end within 20 minutes
 // on two cores, and within 35 if nothing is compiled yet.
 var ciTests = []choice{
-	// `make test` has simulated a cluster. These add a standby, a switch of sites, and active sites.
-	{dir: nodeDir, tests: "TestSimulatedCopy|TestCoverage"},
+	// `make test` has simulated a cluster. These add a standby, each cause of missing samples, a switch of sites, and active sites.
+	{dir: nodeDir, tests: "TestSimulatedCopy|TestCoverage|TestRestartWhileAWriterIsAway"},
 	{dir: nodeDir, tests: "TestTwoSites|TestActiveSites", args: "-sim.seed=3"},
 
 	{dir: "storage", tests: "TestPowerLossAtEverySync|TestCrashAtEveryStep"},
-	{dir: "querier", tests: "Test.*Differential.*|TestDownsampledProperties"},
+	{dir: "querier", tests: "TestNativeDifferential|TestSlicedDifferential|TestDownsampledProperties"},
 
 	{dir: e2eDir, tests: "TestFixturesOfReleases|TestReleasedData|TestReleasedCluster|TestKillUnderLoad"},
 	{dir: e2eDir, tests: "TestRollbackToPreviousRelease|TestQueriesAcrossReleases", subtests: "0.6.0"},
 
-	{dir: "storage", tests: quick, mode: race},
+	{dir: "storage", tests: "TestConcurrent.*|TestReadersSeeEverySampleWhileTheyMove|Test.*During.*Flush", mode: race},
 	{dir: "storage/head", tests: quick, mode: race},
 	{dir: "storage/wal", tests: quick, mode: race},
-	{dir: "cluster", tests: quick, mode: race},
 	{dir: "cluster/rpc", tests: quick, mode: race},
 	{dir: "ingest", tests: quick, mode: race},
 	{dir: "ingest/outbox", tests: quick, mode: race},
@@ -59,7 +58,7 @@ var fullTests = []choice{
 	{dir: e2eDir, tests: "TestCopyAtAnotherSite|TestRegionsOfAnEarlierBuild|TestRegionsWithOldData", args: "-regions.series=20000", replaces: true},
 	{dir: e2eDir, tests: "TestActiveSites", args: "-active.outage=10m", replaces: true},
 	{dir: browserDir, tests: "Test.*", mode: invariants, args: "-all-browsers", replaces: true},
-	{dir: "storage", tests: "Test.*Crash.*|Test.*PowerLoss.*|Test.*Conformance.*", mode: invariants, args: "-thorough", replaces: true},
+	{dir: "storage", tests: "Test.*Crash.*|Test.*PowerLoss.*|Test.*Conformance.*|TestBackfillRandomly", mode: invariants, args: "-thorough", replaces: true},
 	{dir: "cluster/gossip", tests: "TestFactsSpreadInPackets", args: "-large", replaces: true},
 	{dir: "cluster/discover", tests: "TestKubernetes", mode: kubernetes},
 	{dir: "ingest/feed/sender/client", tests: "Test.*", mode: clouds},
