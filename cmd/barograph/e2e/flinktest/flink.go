@@ -16,7 +16,7 @@ var job []byte
 // Reporter is the prefix of the reporter's settings.
 const Reporter = "metrics.reporter.pushgateway."
 
-// Home returns the directory with Flink's lib and plugins: FLINK_HOME, or the one where .ci/run installs them.
+// Home returns the directory with Flink's lib and plugins: FLINK_HOME, or the one where .ci/full installs them.
 func Home() (string, error) {
 	home := os.Getenv("FLINK_HOME")
 	if cache, err := os.UserCacheDir(); home == "" && err == nil {
