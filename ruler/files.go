@@ -73,7 +73,7 @@ func (p *filesProposer) step(ctx context.Context) (wait time.Duration) {
 		p.opts.Logger.Warn("Global rules are not evaluated until all nodes of the cluster are upgraded")
 	}
 
-	if proposed == s.digest {
+	if proposed == s.digest && !p.restoresFiles(view, s) {
 		if !p.hasCaughtUp(view) { // A later proposal may still turn up.
 			return heldInterval
 		}

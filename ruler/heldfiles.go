@@ -87,6 +87,32 @@ func (r *Ruler) mayApply(view *ledger.View, s *settings) (ok bool, lacking []str
 	return false, lacking
 }
 
+// restoresFiles reports whether a reload of unchanged files must propose them again: all live nodes have them, and the ones in force
+// came from a node that is gone.
+func (r *Ruler) restoresFiles(view *ledger.View, s *settings) bool {
+	if r.opts.Rollout == nil || !s.reloaded || s.digest == "" || s.summary == rollout.Summarize(filesInForce(view)) {
+		return false
+	}
+	return r.knowsLeader() && !slices.ContainsFunc(r.opts.Rollout.Nodes(), func(n rollout.Node) bool {
+		return n.Alive && n.HasFiles(view) && (n.Files == nil || *n.Files != s.summary)
+	})
+}
+
+// avoidUnconfigured marks the members that have lost all their rule files as stalled. They may have lost their whole configuration,
+// and would then send their alerts nowhere.
+func (r *Ruler) avoidUnconfigured(view *ledger.View, members []assign.Member) {
+	if r.opts.Rollout == nil {
+		return
+	}
+	lost := map[string]bool{}
+	for _, n := range r.opts.Rollout.Nodes() {
+		lost[n.ID] = n.Files != nil && *n.Files == rollout.Set{} && n.HasFiles(view)
+	}
+	for i := range members {
+		members[i].Stalled = members[i].Stalled || lost[members[i].ID]
+	}
+}
+
 // HeldFiles says why the rule files of this node are held back. It is empty if they are not.
 func (r *Ruler) HeldFiles() string {
 	view, _ := r.opts.Ledger.View()

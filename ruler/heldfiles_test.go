@@ -141,6 +141,34 @@ func TestFilesThatRemoveGroups(t *testing.T) {
 			f.restartWith(2, "")
 			f.expect("abc", "n0", "n1", "n2")
 		}},
+		"a file that is cut off": {everywhere, func(f *fileFleet) {
+			f.nodes[2].Apply(ruler.Settings{Files: append(f.filesOf(2, "a"), f.file("cut.yml", "\n- name: b\n  rules:\n"))})
+			f.expect("ab", "n2")
+		}},
+		"an edit of outdated files": {everywhere, func(f *fileFleet) {
+			f.reloadWith(0, "abc")
+			f.expect("abc", "n1", "n2")
+			edited := f.file("b.yml", "\n- {name: b, interval: 1m, rules: [{alert: Down, expr: down}]}")
+			f.nodes[2].Apply(ruler.Settings{Files: append(f.filesOf(2, "a"), edited)})
+			f.expect("abc", "n1", "n2")
+		}},
+		"the node with the files in force is gone": {everywhere, func(f *fileFleet) {
+			f.reloadWith(2, "abc")
+			f.expect("abc", "n0", "n1")
+			f.reloadWith(0, "ab")
+			f.expect("abc", "n0", "n1")
+			f.kill(2)
+			f.expect("abc", "n0", "n1")
+			f.reloadWith(0, "ab")
+			f.expect("ab")
+		}},
+		"the evaluating node loses its configuration": {everywhere, func(f *fileFleet) {
+			f.restartWith(0, "")
+			f.expect("ab", "n0")
+			for _, g := range f.nodes[0].Status() {
+				require.NotEqual(f.t, "n0", g.Node)
+			}
+		}},
 		"nodes of an earlier release": {everywhere, func(f *fileFleet) {
 			f.mu.Lock()
 			clear(f.published)

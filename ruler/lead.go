@@ -50,7 +50,9 @@ func (r *Ruler) lead(ctx context.Context) {
 			if w == nil {
 				w = &watch{seen: map[rules.Key]progress{}, moved: map[string]time.Time{}, evened: r.opts.Clock.Now()}
 			}
-			r.distribute(ctx, view, w.stalls(r, view, members), w.mayEven(r.opts.Clock.Now()))
+			members = w.stalls(r, view, members)
+			r.avoidUnconfigured(view, members)
+			r.distribute(ctx, view, members, w.mayEven(r.opts.Clock.Now()))
 		} else {
 			w = nil
 		}

@@ -47,6 +47,7 @@ type settings struct {
 	// revision changes with anything but the files. Until then, a reload neither parses nor interrupts unchanged groups.
 	revision int
 	absent   *sync.Map // see absentNodes
+	reloaded bool      // They are not those of the start.
 }
 
 func (s *settings) withoutFiles() Settings {
@@ -89,7 +90,7 @@ func New(opts Options, s Settings) (*Ruler, error) {
 func (r *Ruler) Apply(s Settings) {
 	s.Rules.EnsureDefaults()
 	s.Files = slices.Clone(s.Files) // The caller may reuse its list.
-	next := &settings{Settings: s, digest: digest(s.Files), absent: r.absentNodes()}
+	next := &settings{Settings: s, digest: digest(s.Files), absent: r.absentNodes(), reloaded: r.isRunning.Load()}
 	next.summary = rollout.Summarize(next.groups())
 	if last := r.settings.Load(); last != nil {
 		next.revision = last.revision

@@ -1,6 +1,8 @@
 package rollout
 
 import (
+	"strings"
+
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/barograph-db/barograph/ruler/ledger"
@@ -16,19 +18,29 @@ type Set struct {
 func Summarize(groups []ledger.Source) Set {
 	var s Set
 	for _, g := range groups {
-		s.Names += xxhash.Sum64String(g.Name)
+		if hasRules(g) {
+			s.Names += xxhash.Sum64String(g.Name)
+		}
 		s.Texts += xxhash.Sum64String(string(g.Mode) + "\n" + g.YAML)
 	}
 	return s
 }
 
+// hasRules is false for what is left of a group if its file is cut off after the name. Such a group counts as missing.
+func hasRules(g ledger.Source) bool { return strings.Contains(g.YAML, "expr") }
+
 // Lacking returns the names of the current groups that are not among the next ones. Several files may have a group of one name.
 func Lacking(current, next []ledger.Source) (names []string) {
 	available := map[string]int{}
 	for _, g := range next {
-		available[g.Name]++
+		if hasRules(g) {
+			available[g.Name]++
+		}
 	}
 	for _, g := range current {
+		if !hasRules(g) {
+			continue
+		}
 		available[g.Name]--
 		if available[g.Name] < 0 {
 			names = append(names, g.Name)
@@ -50,7 +62,7 @@ func (n Node) HasFiles(view *ledger.View) bool {
 	return n.Files != nil && *n.Files != Set{} || view.Digests[n.ID] != ""
 }
 
-// Wins reports whether more live voters have the groups of a candidate than have any other groups.
+// Wins reports whether more live voters have exactly the candidate than have any one set of other groups.
 //
 // Beating the set in force is not enough, since the node that has just lost its files may have been the only one with the latest
 // edit. A dead voter still counts against the candidate, so that a death never decides the vote.
@@ -63,7 +75,7 @@ func Wins(candidate, inForce Set, voters []Node) bool {
 			others[inForce.Names]++
 		case n.Files.Names != candidate.Names:
 			others[n.Files.Names]++
-		case n.Alive:
+		case n.Alive && *n.Files == candidate:
 			support++
 		}
 	}
