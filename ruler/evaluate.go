@@ -72,6 +72,7 @@ type evaluation struct {
 	hasTurn bool
 	entered time.Duration // reading of the node's busy clock at the start of the turn
 	gaveWay bool          // see giveWay
+	claimed int           // see claims
 }
 
 // result is the result of a rule.

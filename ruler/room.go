@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/barograph-db/barograph/ruler/alert"
 	"github.com/barograph-db/barograph/ruler/ledger"
@@ -33,7 +34,6 @@ func (e *evaluation) changes() {
 func (e *evaluation) fit(ctx context.Context) {
 	e.out.Clip()
 	e.changes()
-	e.keepReserve(ctx)
 	if e.out.Size() <= maxEvaluated {
 		return
 	}
@@ -61,9 +61,79 @@ func (e *evaluation) fit(ctx context.Context) {
 	})
 }
 
+const (
+	leftOut = "are left out or not updated: "
+	// reserveShare is the inverse of how much of the remaining reserve the alerts of one rule may take. It shrinks with the reserve,
+	// so that not even a storm in hundreds of rules uses that up.
+	reserveShare = 32
+)
+
+// claims has the bytes by which this node's pending proposals may grow the ledger, by owner. Many groups propose at the same moment.
+type claims struct {
+	sync.Mutex
+	bytes map[string]int
+}
+
+// claimRoom replaces the claim of the evaluation, and returns the sum of the others of its owner.
+func (e *evaluation) claimRoom(bytes int) (others int) {
+	e.claims.Lock()
+	defer e.claims.Unlock()
+	others = e.claims.bytes[e.group.Owner] - e.claimed
+	e.claimed = bytes
+	e.claims.bytes[e.group.Owner] = others + bytes
+	if others+bytes == 0 {
+		delete(e.claims.bytes, e.group.Owner)
+	}
+	return others
+}
+
+// growth returns the bytes that the changed alerts add to the ledger.
+func (e *evaluation) growth() (bytes int) {
+	for _, c := range e.out.Alerts {
+		bytes += sizeOf(e.after.alerts[c.Rule]) - sizeOf(e.before.alerts[c.Rule])
+	}
+	return max(0, bytes)
+}
+
+// keepReserve leaves out the alerts that would take the room which is kept for rules with few alerts. The caller must end the claim.
+func (e *evaluation) keepReserve(ctx context.Context) {
+	growth := e.growth()
+	if growth == 0 {
+		return
+	}
+	pending := e.claimRoom(growth)
+	unreserved, limit := e.opts.Ledger.StormRoom(e.group.Owner)
+	unreserved -= pending
+	if growth <= unreserved {
+		return
+	}
+
+	reserve := e.opts.Ledger.Reserve(e.group.Owner)
+	held := map[rules.ID]int{}
+	for _, c := range e.out.Alerts {
+		held[c.Rule] = sizeOf(e.before.alerts[c.Rule])
+	}
+	e.narrow(ctx, leftOut+limit, func(rule rules.ID, before, after *alert.Alert) *alert.Alert {
+		grown := ledger.Size(after) - ledger.Size(before)
+		hasFewAlerts := held[rule] == 0 || held[rule]+grown <= reserve/reserveShare
+		switch {
+		case grown <= max(0, unreserved):
+			unreserved -= grown
+		case hasFewAlerts:
+			reserve -= grown
+		default:
+			return withoutGrowth(before, after)
+		}
+		held[rule] += grown
+		return after
+	})
+	e.claimRoom(e.growth())
+}
+
 // giveWay is used when the ledger has no room for the changed alerts: some new alerts are left out, and others keep their
 // annotations. The first attempt uses the room known to this node, the next one assumes none.
 func (e *evaluation) giveWay(ctx context.Context) {
+	e.keepReserve(ctx) // Another node has been faster.
 	room, limit := e.opts.Ledger.Room(e.group.Owner)
 	if e.gaveWay {
 		room = 0
@@ -73,44 +143,6 @@ func (e *evaluation) giveWay(ctx context.Context) {
 		grown := ledger.Size(after) - ledger.Size(before)
 		if grown > max(0, room) {
 			return withoutGrowth(before, after)
-		}
-		room -= grown
-		return after
-	})
-}
-
-const (
-	leftOut = "are left out or not updated: "
-	// stormBytes is the size from which the alerts of a rule count as a storm.
-	stormBytes = 64 << 10
-	// minStormBytes is how much of the reserve a storm gets, so that an earlier storm can't silence it altogether.
-	minStormBytes = 4 << 10
-)
-
-// keepReserve leaves out the alerts of storms that would take the room which is kept for other rules. Storms that are proposed at
-// the same moment may take some of it together, but none grows after that.
-func (e *evaluation) keepReserve(ctx context.Context) {
-	storms := map[rules.ID]int{} // the bytes that each has in the ledger
-	for _, c := range e.out.Alerts {
-		if sizeOf(e.after.alerts[c.Rule]) >= stormBytes {
-			storms[c.Rule] = sizeOf(e.before.alerts[c.Rule])
-		}
-	}
-	if len(storms) == 0 {
-		return
-	}
-	room, limit := e.opts.Ledger.StormRoom(e.group.Owner)
-	if e.out.Size() <= room {
-		return
-	}
-
-	e.narrow(ctx, leftOut+limit, func(rule rules.ID, before, after *alert.Alert) *alert.Alert {
-		grown := ledger.Size(after) - ledger.Size(before)
-		if held, isStorm := storms[rule]; isStorm {
-			if held >= minStormBytes && grown > max(0, room) {
-				return withoutGrowth(before, after)
-			}
-			storms[rule] += grown
 		}
 		room -= grown
 		return after

@@ -30,6 +30,7 @@ type Ruler struct {
 	settings           atomic.Pointer[settings]
 	writers            atomic.Pointer[writers] // see globalWriters
 	successionCache    successionCache
+	claims             claims
 	isRunning          atomic.Bool
 	// Capacity 1: the settings have changed.
 	applied, filesApplied chan struct{}
@@ -81,6 +82,7 @@ func New(opts Options, s Settings) (*Ruler, error) {
 		proposals: make(chan proposal, maxBatch), applied: make(chan struct{}, 1), filesApplied: make(chan struct{}, 1), parsed: map[text]*parsed{},
 		globalTurns: newTurns(opts.Concurrency), shares: map[shareKey]*turns{},
 	}
+	r.claims.bytes = map[string]int{}
 	r.budget = newSeriesBudget(opts.MaxRecordedBytes, r.metrics)
 	r.Apply(s)
 	return r, nil

@@ -324,6 +324,8 @@ func (u *runner) evaluate(ctx context.Context, e *evaluation) {
 // if this runner is no longer responsible for the group.
 func (u *runner) commit(ctx context.Context, e *evaluation) bool {
 	e.fit(ctx)
+	e.keepReserve(ctx)
+	defer e.claimRoom(0)
 	for failures := 1; ; failures++ {
 		verdict, err := u.propose(ctx, u.due(u.group, e.at), &e.out)
 		switch {

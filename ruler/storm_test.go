@@ -31,18 +31,30 @@ func TestStormLeavesRoomForOtherAlerts(t *testing.T) {
 				return found, nil
 			}
 		}
-		f := newFleet(t, 1, group("storm"), group("later_storm"), group("page"))
+		// The rules of these services would fill the reserve with three alerts each.
+		const services = 80
+		groups := []string{group("storm"), group("page")}
+		for i := range services {
+			groups = append(groups, group(fmt.Sprint("service", i)))
+		}
+		f := newFleet(t, 1, groups...)
 		f.answers["storm"] = pods(ledger.MaxBytes/alertBytes+1, 0)
-		f.answers["later_storm"] = pods(500, 80*time.Second)
-		f.answers["page"] = pods(2, 90*time.Second)
+		for i := range services {
+			f.answers[fmt.Sprint("service", i)] = pods(3, 80*time.Second)
+		}
+		f.answers["page"] = pods(1, 100*time.Second)
 		f.startAll()
 		require.False(t, f.nodes[0].LedgerFull())
 
-		time.Sleep(105 * time.Second)
-		require.Len(t, f.told("page"), 2)
-		require.Len(t, f.told("later_storm"), 1)
+		time.Sleep(79 * time.Second)
 		require.True(t, f.nodes[0].LedgerFull())
 		room, _ := f.nodes[0].ledger.Room("")
-		require.InDelta(t, ledger.MaxBytes/8, room, 4*alertBytes)
+		require.InDelta(t, ledger.MaxBytes/8, room, 2*alertBytes)
+
+		time.Sleep(35 * time.Second)
+		require.Len(t, f.told("page"), 1)
+		for i := range services {
+			require.NotEmpty(t, f.told(fmt.Sprint("service", i)))
+		}
 	})
 }

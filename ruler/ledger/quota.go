@@ -81,6 +81,14 @@ func (s *State) StormRoom(owner string) (bytes int, limit string) {
 	return bytes, q.String() + ", and its last eighth is kept for rules with few alerts"
 }
 
+// Reserve returns how much of the last eighth is left, in the limit that has the least room for an owner.
+func (s *State) Reserve(owner string) int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	bytes, q := s.room(owner)
+	return min(bytes, q.limit/8)
+}
+
 // fits reports whether there is room to replace the group with that key. There always is for a group that is no larger.
 func (s *State) fits(g *Group) bool {
 	grown := g.size()
