@@ -184,7 +184,11 @@ func judge(now int64, v *ledger.View, a arrival.Report, grace gracePeriod) *ledg
 	if v.Alive.At < a.Newest || v.Alive.Quiet != quiet || now-lived >= signs.Milliseconds() {
 		return &ledger.Command{Alive: &ledger.Alive{At: now, Quiet: quiet}}
 	}
-	if waiting == nil || waiting.Partial && a.NoQuorum.Ongoing {
+	if waiting == nil {
+		return nil
+	}
+	isCapped := grace.isLimit && now-waiting.End >= grace.length.Milliseconds()
+	if waiting.Partial && a.NoQuorum.Ongoing && !isCapped {
 		return nil
 	}
 	o := *waiting

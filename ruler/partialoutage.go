@@ -2,6 +2,7 @@ package ruler
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/barograph-db/barograph/ruler/arrival"
@@ -37,6 +38,9 @@ func partialOutage(now int64, v *ledger.View, a arrival.Report) *ledger.Outage {
 		return nil
 	}
 	from := cmp.Or(gap.From, a.Since)
+	if gap.Ongoing && slices.ContainsFunc(v.Outages, func(o ledger.Outage) bool { return o.Partial && o.End-from >= minPartialOutage.Milliseconds() }) {
+		return nil // An explicit grace period has ended the wait.
+	}
 	unrecorded := gap.To - max(from, lastEnd(v.Outages))
 	isRecent := gap.To <= now && now-gap.To < maxPause.Milliseconds()
 	if unrecorded < minPartialOutage.Milliseconds() || !isRecent {

@@ -57,7 +57,8 @@ func (e *evaluation) write(ctx context.Context) {
 // retries, so that a failover leaves no hole in ALERTS, but not if the rule's previous samples could not be written either.
 func (e *evaluation) writeOne(ctx context.Context, res *result) error {
 	id, until := res.rule.ID, e.retryDeadline
-	if e.before.unwritten[id] {
+	inPartialOutage := e.coverage.backlog && e.opts.Writable != nil && !e.opts.Writable()
+	if e.before.unwritten[id] || inPartialOutage {
 		until = time.Time{}
 	}
 	err := e.retry(ctx, until, func(ctx context.Context) error { return e.append(ctx, res.samples) })
