@@ -13,6 +13,8 @@ import (
 const (
 	// roundInterval is the shortest time between two rounds, which batches their commands.
 	roundInterval = 100 * time.Millisecond
+	// restRatio is how much longer the dispatcher rests after a round than it has computed.
+	restRatio = 4
 	// A step times out after twice the time that the last one took, within these bounds. A step that went to a dead leader must be
 	// repeated before takeoverTimeout, but a slow cluster must get its steps through.
 	minStepTimeout, maxStepTimeout = 3 * time.Second, time.Minute
@@ -75,9 +77,14 @@ func (a *Alertmanager) dispatch(ctx context.Context, term uint64) error {
 		var due []*attempt
 		wake, stateChanged, ledgerChanged := began, (<-chan struct{})(nil), (<-chan struct{})(nil)
 		if confirmed {
+			stop := d.keepClaim(ctx)
 			stateChanged, ledgerChanged = d.read(began)
 			due, wake = d.plan(began)
+			stop()
 		}
+		// A round visits every alert, and thousands of rule groups call for one all the time. In a storm, that would take a whole core.
+		rest := min(restRatio*a.opts.Clock.Since(began), heartbeatInterval)
+
 		err := d.commit(ctx, !confirmed || len(due) > 0)
 		if errors.Is(err, errReplaced) {
 			return err
@@ -99,12 +106,30 @@ func (a *Alertmanager) dispatch(ctx context.Context, term uint64) error {
 			d.inTouch = a.opts.Clock.Now()
 		}
 		confirmed = err == nil
-		backoff.Sleep(ctx, min(roundInterval-a.opts.Clock.Since(began), roundInterval))
+		backoff.Sleep(ctx, max(rest, min(roundInterval-a.opts.Clock.Since(began), roundInterval)))
 		if confirmed = confirmed && d.wait(ctx, wake, stateChanged, ledgerChanged); !confirmed {
 			d.collect()
 		}
 	}
 	return d.handOver(context.WithoutCancel(ctx))
+}
+
+// keepClaim commits empty steps until stop is called, so that a long round does not look like a dead node. The next dispatcher
+// would need even longer for its first round, and none would ever send anything. A round that hangs still loses the claim.
+// The caller must not propose meanwhile.
+func (d *dispatcher) keepClaim(ctx context.Context) (stop func()) {
+	heartbeat := state.Step{Config: d.published.Config, Rank: d.published.Rank, KeepSilences: d.other != nil}
+	during, cancel := context.WithTimeout(ctx, maxStepTimeout)
+	var beating sync.WaitGroup
+	beating.Go(func() {
+		for backoff.Sleep(during, heartbeatInterval) {
+			_ = d.propose(ctx, new(heartbeat)) // The step of the round meets the same error.
+		}
+	})
+	return func() {
+		cancel()
+		beating.Wait()
+	}
 }
 
 // wait returns when there may be something to do. It returns false if the process has been suspended.

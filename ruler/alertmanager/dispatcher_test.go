@@ -180,6 +180,17 @@ func TestCrashRepeatsOneNotification(t *testing.T) {
 	})
 }
 
+func TestSlowRoundKeepsTheClaim(t *testing.T) {
+	inRig(t, basic, func(r *rig) {
+		r.start()
+		r.mu.Lock()
+		r.mu.readTime = 20 * time.Second
+		r.mu.Unlock()
+		r.setRules(r.rule(alert.Firing, "a"))
+		r.expect(time.Minute, "a+")
+	})
+}
+
 func TestMutedAlertsDoNotPageDuringAStart(t *testing.T) {
 	inRig(t, basic, func(r *rig) {
 		long := map[string]any{"startsAt": time.Now().Add(-time.Hour)}

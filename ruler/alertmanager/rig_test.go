@@ -62,6 +62,7 @@ type rig struct {
 	mu struct {
 		sync.Mutex
 		rules    []ruler.Alerting
+		readTime time.Duration // of the rules, whenever they have changed
 		edits    int
 		received []received
 		respond  func(w http.ResponseWriter, r *http.Request) (delivered bool)
@@ -160,6 +161,11 @@ func (r *rig) start() *rigNode {
 	n.Attach(Cluster{
 		Peers: n.peer, State: r.state, Ledger: r.ledger, NodeName: fmt.Sprint("n", len(r.nodes)), Fit: func() bool { return !n.unfit.Load() },
 		Alerting: func(*ledger.Group) []ruler.Alerting {
+			r.mu.Lock()
+			readTime := r.mu.readTime
+			r.mu.Unlock()
+			time.Sleep(readTime)
+
 			r.mu.Lock()
 			defer r.mu.Unlock()
 			return r.mu.rules
