@@ -66,6 +66,7 @@ type text struct {
 // parsed is a text parsed with some settings.
 type parsed struct {
 	settings *settings
+	once     sync.Once // sets the remaining fields
 	group    *rules.Group
 	err      error
 }
@@ -222,20 +223,24 @@ func (r *Ruler) expander(g *rules.Group, external labels.Labels) *alert.Expander
 // parse parses a group's text, unless it was parsed before.
 func (r *Ruler) parse(g *ledger.Group) *parsed {
 	s := r.settings.Load()
-	r.mu.Lock()
-	defer r.mu.Unlock()
 	t := text{g.Key, g.Edit}
-	if p := r.parsed[t]; p != nil && p.settings.revision == s.revision {
-		return p
+	r.mu.Lock()
+	p := r.parsed[t]
+	if p == nil || p.settings.revision != s.revision {
+		p = &parsed{settings: &settings{Settings: s.withoutFiles(), revision: s.revision}} // It may outlast many versions of the files.
+		r.parsed[t] = p
 	}
-	p := &parsed{settings: &settings{Settings: s.withoutFiles(), revision: s.revision}} // It may outlast many versions of the files.
-	p.group, p.err = rules.Parse(g.Key.Namespace, rules.Text{Name: g.Key.Name, YAML: g.YAML}, s.Rules)
-	if p.err != nil {
-		r.opts.Logger.Error("Could not parse a rule group; it is not evaluated", "group", g.Key.String(), "err", p.err)
-	} else {
+	r.mu.Unlock()
+
+	// Parsing thousands of changed groups takes seconds, for which the others must not wait.
+	p.once.Do(func() {
+		p.group, p.err = rules.Parse(g.Key.Namespace, rules.Text{Name: g.Key.Name, YAML: g.YAML}, s.Rules)
+		if p.err != nil {
+			r.opts.Logger.Error("Could not parse a rule group; it is not evaluated", "group", g.Key.String(), "err", p.err)
+			return
+		}
 		p.group.Owner, p.group.Mode = g.Key.Owner, g.Mode
-	}
-	r.parsed[t] = p
+	})
 	return p
 }
 

@@ -3,6 +3,7 @@ package rules
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"regexp"
 	"strconv"
 	"strings"
@@ -177,7 +178,15 @@ func (g *group) checkRule(i int, o Options) error {
 	if err := errors.Join(errs...); err != nil {
 		return err // Validate would parse the templates, recursively.
 	}
-	for _, wrong := range r.Validate(node, o.Names, o.Parser) {
+
+	// Validate sets up a template for each label, even a constant one, which takes most of the time for loading alerting rules.
+	doubtful := *r
+	doubtful.Labels = maps.Clone(r.Labels)
+	maps.DeleteFunc(doubtful.Labels, func(name, value string) bool {
+		hasValidName := o.Names.IsValidLabelName(name) && name != model.MetricNameLabel
+		return hasValidName && model.LabelValue(value).IsValid() && !strings.Contains(value, "{{")
+	})
+	for _, wrong := range doubtful.Validate(node, o.Names, o.Parser) {
 		e := &yamlfile.Error{Line: at.Line, Column: at.Column, Text: wrong.Error()}
 		if m := position.FindStringSubmatch(e.Text); m != nil {
 			e.Text = m[3]
