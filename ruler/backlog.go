@@ -74,15 +74,15 @@ type gracePeriod struct {
 // firesEarly reports whether a rule is evaluated while a backlog arrives.
 func firesEarly(r rules.Rule) bool { return r.Kind == rules.Alerting && !r.NeedsAllSeries() }
 
-func (u *runner) records() bool {
-	return slices.ContainsFunc(u.group.Rules, func(r rules.Rule) bool { return r.Kind == rules.Recording })
+func records(g *rules.Group) bool {
+	return slices.ContainsFunc(g.Rules, func(r rules.Rule) bool { return r.Kind == rules.Recording })
 }
 
 // goesAhead reports whether the group is evaluated although the backlog of an outage is still arriving. The rules of a global group
 // would fail, since this region counts as missing.
 func (u *runner) goesAhead(o *ledger.Outage) bool {
 	return o.Resumed != 0 && u.group.Mode != rules.Global && slices.ContainsFunc(u.group.Rules, firesEarly) &&
-		(!o.Mixed || u.deferred != 0 || !u.records())
+		(!o.Mixed || u.deferred != 0 || !records(u.group))
 }
 
 // waitedFor returns for how long rules have waited for the samples of an outage, if a group that is at a timestamp may still be

@@ -23,7 +23,7 @@ const makeUpWindow = 15 * time.Minute
 
 // makeUp evaluates recording rules for the time in which samples were missing, until the next current evaluation is due.
 func (u *runner) makeUp(ctx context.Context, due time.Time) {
-	if u.opts.OtherSite == nil || !u.records() {
+	if u.opts.OtherSite == nil || !records(u.group) {
 		return
 	}
 	other := u.opts.OtherSite()

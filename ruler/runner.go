@@ -135,7 +135,7 @@ func (u *runner) run(ctx, all context.Context) {
 		e.out.Back, e.out.Deferred, e.coverage.backlog = back, u.deferred, u.deferred != 0
 		if backlog != nil {
 			e.coverage.backlog, e.coverage.holdBefore = true, backlog.End
-			if u.records() {
+			if records(u.group) {
 				e.out.Deferred = cmp.Or(u.deferred, first)
 			}
 		}

@@ -103,7 +103,7 @@ func (u *runner) takeOver(ctx, all context.Context) bool {
 	}
 	ctx = u.authorize(ctx, e)
 	e.run(ctx)
-	if u.records() && !e.out.Paused {
+	if records(u.group) && !e.out.Paused {
 		e.out.Deferred = u.group.Next(e.lastRecorded(ctx))
 	}
 	e.leave()

@@ -8,7 +8,8 @@ import (
 )
 
 // An evaluation needs one of the node's turns, and one of its owner's if the group has an owner. A quarter of each kind is kept for
-// groups whose last evaluation was cheap, so that slow recording rules never delay a page.
+// groups whose last evaluation was cheap, so that slow recording rules never delay a page. Thousands of cheap groups can
+// overload a node too, so half of that quarter is kept for those that record nothing.
 
 // cheapCost is the time on the busy clock up to which an evaluation counts as cheap.
 const cheapCost = 500 * time.Millisecond
@@ -17,11 +18,11 @@ const cheapCost = 500 * time.Millisecond
 type semaphore chan struct{}
 
 // turns limits how many evaluations run at once.
-type turns struct{ all, expensive semaphore }
+type turns struct{ all, recording, expensive semaphore }
 
 func newTurns(n int) *turns {
 	reserved := max(1, n/4)
-	return &turns{all: make(semaphore, n), expensive: make(semaphore, max(1, n-reserved))}
+	return &turns{all: make(semaphore, n), recording: make(semaphore, n-reserved/2), expensive: make(semaphore, max(1, n-reserved))}
 }
 
 // shareKey identifies the local or the global groups of an owner.
@@ -46,6 +47,9 @@ func (r *Ruler) semaphores(g *rules.Group, cheap bool) (needed []semaphore) {
 	add := func(t *turns) {
 		if !cheap {
 			needed = append(needed, t.expensive)
+		}
+		if !cheap || records(g) {
+			needed = append(needed, t.recording)
 		}
 		needed = append(needed, t.all)
 	}

@@ -58,3 +58,30 @@ func TestCheapGroupBesideSlowOnes(t *testing.T) {
 		require.Zero(t, markedSlow.Load())
 	})
 }
+
+// Six hundred cheap groups need more than twice the turns that the node has.
+func TestPageBesideManyCheapGroups(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		groups := []string{"\n- {name: page, interval: 5s, rules: [{alert: Down, expr: down}]}"}
+		for i := range 600 {
+			groups = append(groups, fmt.Sprintf("\n- {name: g%d, interval: 5s, rules: [{record: r, expr: modest}]}", i))
+		}
+		f := newFleet(t, 1, groups...)
+		var down atomic.Int64
+		f.edit = func(o *ruler.Options) {
+			o.Query = func(ctx context.Context, expr string, at int64) (promql.Vector, error) {
+				if expr == "modest" {
+					sleepFor(ctx, 300*time.Millisecond)
+				} else if since := down.Load(); since != 0 && at >= since {
+					return one(1), nil
+				}
+				return nil, nil
+			}
+		}
+		f.startAll()
+		time.Sleep(time.Minute)
+		down.Store(time.Now().UnixMilli())
+		time.Sleep(arrives + 6*time.Second)
+		require.NotEmpty(t, f.told("Down"))
+	})
+}
