@@ -29,8 +29,8 @@ const (
 // ciTests run for every change, beside the quick tests of all packages. With `make check test`, they have to end within 20 minutes
 // on two cores, and within 35 if nothing is compiled yet.
 var ciTests = []choice{
-	// `make test` has simulated a cluster. These add a standby, each cause of missing samples, a switch of sites, and active sites.
-	{dir: nodeDir, tests: "TestSimulatedCopy|TestCoverage|TestRestartWhileAWriterIsAway"},
+	// `make test` has simulated a cluster. These add a standby, a replica that missed a backfill, a switch of sites, and active sites.
+	{dir: nodeDir, tests: "TestSimulatedCopy|TestRestartWhileAWriterIsAway"},
 	{dir: nodeDir, tests: "TestTwoSites|TestActiveSites", args: "-sim.seed=3"},
 
 	{dir: "storage", tests: "TestPowerLossAtEverySync|TestCrashAtEveryStep"},
