@@ -73,7 +73,7 @@ test: go ## run the main tests, or the quick ones of PACKAGES; needs only Go
 test-changed: go ## run the quick, slow and race tests of the packages that differ from the commit SINCE (HEAD)
 	@$(GO) run ./cmd/runtests -short -long -changed='$(or $(SINCE),HEAD)'
 
-test-ci: go ## run the tests of .ci/run: those of `make test`, all quick ones, and some slow ones
+test-ci: go ## run the tests of .ci/run: those of `make test`, most quick ones, and some slow ones
 	@$(GO) run ./cmd/runtests -short -ci -checked='^($(CHECKED))'
 
 check: go fmt-check lint ## check format, lint, types under all build tags, go.mod, import edges, generated docs and the web UI

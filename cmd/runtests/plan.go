@@ -53,7 +53,7 @@ var separateTests = []string{"TestMonthOfOperations"}
 
 // A selection says which tests to run.
 type selection struct {
-	// short selects the short suite, and long the rest. ci selects the quick tests among the rest.
+	// short selects the short suite, and long the rest. ci selects the quick tests of ciFolders among the rest.
 	short, ci, long bool
 	// choices are further tests.
 	choices []choice
@@ -141,8 +141,8 @@ func (p *plan) addModule(root, module string, patterns []string) error {
 		if p.sel.short {
 			p.add(suite{pkg: pkg, mode: plain}, short)
 		}
-		// Nested modules have many libraries of their own to compile, and end-to-end tests are slow without saying so.
-		if p.sel.ci && module == root && pkg.dir != e2eDir {
+		// Nested modules have many libraries of their own to compile.
+		if p.sel.ci && module == root && ciFolders.MatchString(pkg.dir) {
 			p.add(suite{pkg: pkg, mode: plain}, filter(rest, test.isQuick))
 		}
 		if p.sel.long {

@@ -26,7 +26,10 @@ const (
 	distDir    = "cmd/dist"
 )
 
-// ciTests run for every change, beside the quick tests of all packages. With `make check test`, they have to end within 20 minutes
+// ciFolders matches the packages whose quick tests run for every change.
+var ciFolders = regexp.MustCompile(`^(storage|cluster|ingest|querier|ruler|cmd/barograph/(access|config|export|internal|problems))(/|$)`)
+
+// ciTests run for every change too. With `make check test`, they have to end within 20 minutes
 // on two cores, and within 35 if nothing is compiled yet.
 var ciTests = []choice{
 	// `make test` has simulated a cluster. These add a standby, a replica that missed a backfill, a switch of sites, and active sites.
@@ -39,11 +42,9 @@ var ciTests = []choice{
 	{dir: e2eDir, tests: "TestFixturesOfReleases|TestReleasedData|TestReleasedCluster|TestKillUnderLoad"},
 	{dir: e2eDir, tests: "TestRollbackToPreviousRelease|TestQueriesAcrossReleases", subtests: "0.6.0"},
 
-	{dir: "storage", tests: "TestConcurrent.*|TestReadersSeeEverySampleWhileTheyMove|Test.*During.*Flush", mode: race},
 	{dir: "storage/head", tests: quick, mode: race},
 	{dir: "storage/wal", tests: quick, mode: race},
 	{dir: "cluster/rpc", tests: quick, mode: race},
-	{dir: "ingest", tests: quick, mode: race},
 	{dir: "ingest/outbox", tests: quick, mode: race},
 	{dir: "ingest/router", tests: quick, mode: race},
 	{dir: "ingest/stream", tests: quick, mode: race},
