@@ -229,7 +229,7 @@ timing: go ## check the limits on real time of the end-to-end tests; needs an id
 
 ##@ Packaging
 
-.PHONY: release operator-test pods-test dist dist-test dist-dashboards dist-manifests dist-licences
+.PHONY: release operator-test pods-test dist dist-test dist-tools dist-dashboards dist-manifests dist-licences
 release: go ## write all packages, if the sources are committed and have passed .ci/full
 	@test -z "$$(git status --porcelain)" || { git status --short; echo 'commit or remove these changes first: the packages name their commit' >&2; exit 1; }
 	@test '$(VERSION)' = "$$(cat VERSION)" || { echo 'a release takes its version from the file VERSION' >&2; exit 1; }
@@ -250,6 +250,11 @@ pods-test: ## follow the manual with the Helm chart, on a real kubelet in an emu
 operator-test: build ## let prometheus-operator run a cluster, with `operator` and `prometheus-config-reloader` from PATH
 	cmd/dist/install-tools kubernetes
 	cd cmd/dist && $(GO) test -tags dist -count=1 -timeout 30m -run '^Test(Operator|Discovery)' -v . -barograph=../../bin/barograph $(ARGS)
+
+# Installs the tools of dist-test and operator-test, for .ci/full.
+dist-tools:
+	cmd/dist/install-tools
+	cmd/dist/install-tools operator
 
 # Writes the dashboards of docs/grafana from their code.
 dist-dashboards: go

@@ -82,7 +82,7 @@ func (f *fullRun) run() error {
 		return err
 	}
 	if len(packaged) > 0 {
-		if err := f.make("build", "dist"); err != nil {
+		if err := f.make("dist-tools", "build", "dist"); err != nil {
 			return err
 		}
 		if err := f.runStage(packaged); err != nil {
