@@ -136,6 +136,14 @@ var commands = []*command{
 		},
 	},
 	{
+		name: "crowd", summary: "measure many people who open and refresh dashboards under one credential; VictoriaMetrics needs vmalert",
+		shared: []string{"targets", "baseline", "clusters"},
+		own:    (*settings).crowdFlags,
+		run: func(s *settings, ctx context.Context, out io.Writer) error {
+			return s.runCrowd(ctx, out, s.clusters, s.crowd)
+		},
+	},
+	{
 		name: "aged", summary: "build a store with a long history, and measure moves, repair and other copies of it, or queries of a year",
 		shared: []string{"seed"},
 		own:    (*settings).agedFlags,

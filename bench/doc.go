@@ -71,6 +71,10 @@
 //
 //	create the series ──► [16 senders] ──► [64 senders] ──► [1,000 senders] ──► [until latencies are normal] ──► count samples
 //
+// In "crowd", all servers have their default settings, caches included, and get the same live samples and rules:
+//
+//	history ──► [idle] ──► [dashboards are opened] ──► [refreshed] ──► [refreshed beside late samples] ──► [a heavy reader]
+//
 // In "live", a million series arrive in real time, at a single node or a cluster:
 //
 //	scrapes, spread evenly over ten seconds ──► [series are created] ──► [measured] ──► check that all samples are stored

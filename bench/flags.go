@@ -28,6 +28,7 @@ type settings struct {
 	scaleSizes       string
 	soak             soakRun
 	overload         overloadRun
+	crowd            crowdRun
 	aged             agedRun
 }
 
@@ -145,6 +146,12 @@ func (s *settings) overloadFlags(fs *flag.FlagSet) {
 	fs.StringVar(&s.overload.memory, "memory", "", "GOMEMLIMIT of each node, such as 512MiB; with little memory, fewer requests wait and more are refused")
 	fs.StringVar(&s.overload.cores, "cores", "", "cores that all nodes share, as a list for taskset; default those of bench")
 	fs.BoolVar(&s.overload.upgrade, "upgrade", false, "only upgrade each cluster from -baseline, node by node, under the first kind of senders, and count its samples")
+}
+
+func (s *settings) crowdFlags(fs *flag.FlagSet) {
+	fs.IntVar(&s.crowd.people, "people", 100, "people who each open a dashboard of 26 queries")
+	fs.IntVar(&s.crowd.services, "size", 10, "services of 350 series each")
+	fs.DurationVar(&s.crowd.refresh, "refresh", 30*time.Second, "time in which all people refresh; they open their dashboards in a sixth of it")
 }
 
 func (s *settings) agedFlags(fs *flag.FlagSet) {
