@@ -6,10 +6,12 @@ import (
 	"encoding/binary"
 	"errors"
 	"runtime"
+	"strconv"
 	"sync"
 	"time"
 
 	"golang.org/x/crypto/bcrypt"
+	"golang.org/x/sync/singleflight"
 )
 
 const (
@@ -21,13 +23,17 @@ const (
 	cpuShare = 4
 )
 
-var errBusy = errors.New("too many password checks")
+var (
+	errBusy          = errors.New("too many password checks")
+	errWrongPassword = errors.New("wrong password")
+)
 
 // passwords checks passwords against bcrypt hashes. It remembers the right ones, which then need no slot. Wrong ones get
 // at most 1/cpuShare of the CPU: there are few slots, and on a small machine a slot also rests after each failure.
 type passwords struct {
 	key     blinder
 	known   sync.Map // bcrypt hash -> blinded hash of its password
+	checks  singleflight.Group
 	pending chan struct{}
 	slots   chan struct{}
 	rest    float64 // as a multiple of the time of a failed check
@@ -81,21 +87,33 @@ func (p *passwords) check(ctx context.Context, users *Users, name, password stri
 	if remembered() {
 		return a, nil
 	}
-	if !p.acquire(ctx) {
-		return nil, errBusy
-	}
-	if remembered() { // A client often begins with many requests at once.
+
+	// A client often sends many requests at once. Their check does not end with the request that happens to start it.
+	key := string(choice[:]) + string(sum[:]) + hash + strconv.FormatBool(a != nil)
+	_, err, _ := p.checks.Do(key, func() (any, error) {
+		if remembered() { // An equal check has just ended.
+			return nil, nil
+		}
+		if !p.acquire(context.WithoutCancel(ctx)) {
+			return nil, errBusy
+		}
+
+		p.metrics.passwordChecks.Inc()
+		start := time.Now()
+		if p.compare([]byte(hash), []byte(password)) != nil || a == nil {
+			time.AfterFunc(time.Duration(p.rest*float64(time.Since(start))), p.release)
+			return nil, errWrongPassword
+		}
+		p.known.Store(hash, sum)
 		p.release()
-		return a, nil
-	}
-	p.metrics.passwordChecks.Inc()
-	start := time.Now()
-	if p.compare([]byte(hash), []byte(password)) != nil || a == nil {
-		time.AfterFunc(time.Duration(p.rest*float64(time.Since(start))), p.release)
 		return nil, nil
+	})
+	switch {
+	case errors.Is(err, errWrongPassword):
+		return nil, nil
+	case err != nil:
+		return nil, err
 	}
-	p.known.Store(hash, sum)
-	p.release()
 	return a, nil
 }
 

@@ -1,7 +1,9 @@
 package access
 
 import (
+	"context"
 	"errors"
+	"fmt"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -51,8 +53,8 @@ func TestWrongPasswordsAreBounded(t *testing.T) {
 		refused := func(why reason) int { return int(testutil.ToFloat64(g.metrics.refused[why])) }
 		start := time.Now()
 		var clients sync.WaitGroup
-		for range maxPendingChecks + extra {
-			clients.Go(func() { outcome(g, basic("a", "wrong")) })
+		for i := range maxPendingChecks + extra {
+			clients.Go(func() { outcome(g, basic("a", fmt.Sprint("wrong", i))) })
 		}
 		synctest.Wait()
 		require.Equal(t, extra, refused(busy))
@@ -69,5 +71,38 @@ func TestWrongPasswordsAreBounded(t *testing.T) {
 		time.Sleep(cpuShare * cost)
 		require.Empty(t, g.passwords.pending)
 		require.Empty(t, g.passwords.slots)
+	})
+}
+
+func TestEqualCredentialsShareACheck(t *testing.T) {
+	users := mustLoad(t, listOf(user("a", "roles: [read], password: '"+hashOf(t, "right")+"'")))
+	bubble.Test(t, func(t *testing.T) {
+		g := newGuard(users)
+		const cost, requests = 100 * time.Millisecond, 2 * maxPendingChecks
+		compare := g.passwords.compare
+		g.passwords.compare = func(hash, password []byte) error {
+			time.Sleep(cost)
+			return compare(hash, password)
+		}
+		cancelled, cancel := context.WithCancel(t.Context())
+		cancel()
+
+		var clients sync.WaitGroup
+		var asExpected atomic.Int64
+		cases := []struct{ name, password, want string }{{"a", "wrong", "401"}, {"unknown", "right", "401"}, {"a", "right", "a{}"}}
+		for _, c := range cases {
+			clients.Go(func() { _, _ = g.passwords.check(cancelled, users, c.name, c.password) }) // The first client has left.
+			synctest.Wait()
+			for range requests {
+				clients.Go(func() {
+					if outcome(g, basic(c.name, c.password)) == c.want {
+						asExpected.Add(1)
+					}
+				})
+			}
+		}
+		clients.Wait()
+		require.EqualValues(t, len(cases)*requests, asExpected.Load())
+		require.EqualValues(t, len(cases), testutil.ToFloat64(g.metrics.passwordChecks))
 	})
 }
