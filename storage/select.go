@@ -193,12 +193,13 @@ func joinTwo(a, b []chunk.Series) []chunk.Series {
 }
 
 // Changes returns the current stamp and the times for which a selection may give another result than at the stamp since. A
-// selection made after the call includes all changes up to the returned stamp. Every acknowledged change is included.
-func (db *DB) Changes(_ context.Context, since changes.Stamp) (changes.Stamp, []series.Span, error) {
+// selection made after the call includes all changes up to the returned stamp. Every acknowledged change is included,
+// unless the context is from changes.ForMetrics and the change concerns other metrics.
+func (db *DB) Changes(ctx context.Context, since changes.Stamp) (changes.Stamp, []series.Span, error) {
 	if db.closed.Load() {
 		return changes.Stamp{}, nil, ErrClosed
 	}
-	now, changed := db.changes.Since(since)
+	now, changed := db.changes.SinceFor(since, changes.MetricsOf(ctx))
 	return now, changed, nil
 }
 

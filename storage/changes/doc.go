@@ -17,6 +17,9 @@
 // samples has seen all changes up to the stamp. Changes that it has read beyond the stamp are reported again by the next
 // call of Since, which may return too many times but never too few.
 //
+// A Log has a second set of rings for late appends, with a filter of their metric names (late.go). So one device that uploads its
+// last hours does not invalidate the results of all other metrics.
+//
 // A Log exists while its store is open. The stamp identifies this life, since nothing is known about changes before it.
 //
 // # The journal

@@ -38,6 +38,7 @@ type Log struct {
 		sync.Mutex
 		count uint64
 		times timeline
+		late  *lateLog // nil before the first late append
 	}
 }
 
@@ -153,7 +154,10 @@ func (r *ring) span(n int64) series.Span {
 
 // Since returns the current stamp and the times that changed between since and now, in order and disjoint. If since is from
 // another life, everything may have changed.
-func (l *Log) Since(since Stamp) (now Stamp, changed []series.Span) {
+func (l *Log) Since(since Stamp) (now Stamp, changed []series.Span) { return l.SinceFor(since, nil) }
+
+// SinceFor is like Since, but may leave out changes that concern none of the metrics, unless the list is empty.
+func (l *Log) SinceFor(since Stamp, metrics []Metric) (now Stamp, changed []series.Span) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now = Stamp{Life: l.life, Count: l.mu.count}
@@ -163,7 +167,7 @@ func (l *Log) Since(since Stamp) (now Stamp, changed []series.Span) {
 	case since.Count == now.Count:
 		return now, nil
 	}
-	return now, Join(l.mu.times.after(since.Count))
+	return now, Join(append(l.mu.times.after(since.Count), l.mu.late.after(since.Count, metrics)...))
 }
 
 // after returns the times with changes after a count. The ranges may overlap, and are in any order.

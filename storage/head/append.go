@@ -21,6 +21,9 @@ func (h *Head) Append(f *frame.Frame) []frame.Rejected {
 			b.oldest = newest - window
 		}
 	}
+	if h.opts.Changes != nil {
+		b.findLateMetrics()
+	}
 	order := b.byPage(f.Refs)
 	b.floats(order)
 	b.histograms()
@@ -60,6 +63,8 @@ type batch struct {
 	tally    tally
 	rejected []frame.Rejected
 
+	lateMetrics changes.Late
+
 	order, spare []uint32
 	scattered    bool   // Samples of a page are not adjacent in the frame.
 	sum          uint32 // Keeps the compiler from removing the reads of warm.
@@ -77,6 +82,7 @@ var batches = sync.Pool{New: func() any { return &batch{changes: map[int64]*slot
 func (h *Head) newBatch(f *frame.Frame) *batch {
 	b := batches.Get().(*batch)
 	b.head, b.frame = h, f
+	b.lateMetrics.Metrics = b.lateMetrics.Metrics[:0]
 	b.oldest, b.maxTime, b.minTime = math.MinInt64, noTime, math.MaxInt64
 	b.inserted = series.Span{Mint: math.MaxInt64, Maxt: math.MinInt64}
 	b.start, b.end, b.scattered, b.hasty, b.aside, b.spillFailed = 0, noTime, false, false, false, false
@@ -113,6 +119,8 @@ func (b *batch) finish() []frame.Rejected {
 func (b *batch) tell(log *changes.Log) {
 	switch {
 	case b.minTime > b.maxTime && b.inserted.Mint > b.inserted.Maxt:
+	case len(b.lateMetrics.Metrics) > 0:
+		log.AddLate(b.lateMetrics, series.Span{Mint: b.minTime, Maxt: b.maxTime}, b.inserted)
 	case b.inserted.Mint > b.inserted.Maxt:
 		log.Add(series.Span{Mint: b.minTime, Maxt: b.maxTime})
 	default:

@@ -227,6 +227,16 @@ func (r Reader) AppendLabels(dst series.Labels, id uint32) series.Labels {
 	return dst
 }
 
+// MetricName returns the metric name of a series, or "" if it has none or is not in the index.
+func (r Reader) MetricName(id uint32) string {
+	for n := range pairNumbers(r.m.mu.sets.get(id)) {
+		if p := r.m.mu.pairs.at(n); r.m.mu.names[p.name].text == "__name__" {
+			return p.value()
+		}
+	}
+	return ""
+}
+
 // Equal reports whether ls are the labels of a series.
 func (r Reader) Equal(id uint32, ls series.Labels) bool {
 	var scratch [512]byte
