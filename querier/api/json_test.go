@@ -69,7 +69,7 @@ func TestPointTimes(t *testing.T) {
 			at = math.MinInt64 + 1 + rng.Int64N(2)
 		}
 		f := math.Float64frombits(rng.Uint64())
-		same(t, string(appendPoint(nil, at, f)), times.appendPoint(nil, at, f))
+		same(t, string(appendPoint(nil, at, f)), append(appendFloat(times.appendStart(nil, at), f), ']'))
 	}
 	for _, f := range []float64{-math.MaxFloat64, -math.SmallestNonzeroFloat64, -123456789012345678901, -1.2345678901234567e-6} {
 		point := appendPoint(nil, math.MinInt64+1, f)
@@ -146,7 +146,7 @@ func BenchmarkMatrix(b *testing.B) {
 		for i := range m {
 			out.buf = appendLabels(out.buf[:0], m[i].Metric)
 			for _, p := range m[i].Floats {
-				out.buf = out.times.appendPoint(out.buf, p.T, p.F)
+				out.buf = append(appendFloat(out.times.appendStart(out.buf, p.T), p.F), ']')
 			}
 			points += len(m[i].Floats)
 		}

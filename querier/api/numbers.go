@@ -39,8 +39,8 @@ type pointTimes [1 << timeBits]struct {
 	text [len(`[-9223372036854775.808,`)]byte
 }
 
-// appendPoint is like the function of that name, with cached times.
-func (p *pointTimes) appendPoint(dst []byte, t int64, f float64) []byte {
+// appendStart appends all of a point up to its value.
+func (p *pointTimes) appendStart(dst []byte, t int64) []byte {
 	e := &p[uint64(t)*0x9e3779b97f4a7c15>>(64-timeBits)]
 	if e.t != t || e.n == 0 {
 		e.t, e.n = t, uint8(len(append(appendTime(append(e.text[:0], '['), t), ',')))
@@ -49,7 +49,7 @@ func (p *pointTimes) appendPoint(dst []byte, t int64, f float64) []byte {
 	// The whole array is copied, which needs no loop.
 	n := len(dst)
 	copy(dst[n:n+len(e.text)], e.text[:])
-	return append(appendFloat(dst[:n+int(e.n)], f), ']')
+	return dst[:n+int(e.n)]
 }
 
 // appendFloat appends f as a JSON string, since JSON numbers have neither NaN nor infinities. The

@@ -221,20 +221,8 @@ func encodeMatrix(b *body, m promql.Matrix) {
 // sending failed.
 func encodeSeries(b *body, s *promql.Series) bool {
 	b.buf = appendLabels(append(b.buf, `{"metric":`...), s.Metric)
-	if len(s.Floats) > 0 {
-		next, last := `,"values":[`, math.NaN()
-		for _, p := range s.Floats {
-			from := len(b.buf)
-			b.buf = b.times.appendPoint(append(b.buf, next...), p.T, p.F)
-			if p.F != last {
-				b.fresh += len(b.buf) - from
-			}
-			next, last = ",", p.F
-			if !b.spill() {
-				return false
-			}
-		}
-		b.buf = append(b.buf, ']')
+	if len(s.Floats) > 0 && !encodeFloats(b, s.Floats) {
+		return false
 	}
 	if len(s.Histograms) > 0 {
 		next := `,"histograms":[`
@@ -248,5 +236,36 @@ func encodeSeries(b *body, s *promql.Series) bool {
 		b.buf = append(b.buf, ']')
 	}
 	b.buf = append(b.buf, '}')
+	return true
+}
+
+// encodeFloats writes the values of a series, of which there must be some. It returns false if sending failed.
+func encodeFloats(b *body, points []promql.FPoint) bool {
+	// Values repeat wherever steps are closer than samples, and copying one is far cheaper than formatting it.
+	var previous []byte // in b.buf
+	b.buf = append(b.buf, `,"values":`...)
+	separator := byte('[')
+	for i, p := range points {
+		pointStart := len(b.buf)
+		b.buf = b.times.appendStart(append(b.buf, separator), p.T)
+		separator = ','
+
+		if previous != nil && math.Float64bits(p.F) == math.Float64bits(points[i-1].F) {
+			b.buf = append(b.buf, previous...)
+		} else {
+			valueStart := len(b.buf)
+			b.buf = append(appendFloat(b.buf, p.F), ']')
+			previous = b.buf[valueStart:]
+			b.fresh += len(b.buf) - pointStart
+		}
+
+		if len(b.buf) >= spillBytes {
+			previous = nil
+			if !b.spill() {
+				return false
+			}
+		}
+	}
+	b.buf = append(b.buf, ']')
 	return true
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"compress/gzip"
 	"io"
+	"math"
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
@@ -88,4 +89,21 @@ func TestCompressedAnswersAreSentAtOnce(t *testing.T) {
 			require.Equal(t, strconv.Itoa(len(sent)), w.Header().Get("Content-Length"))
 		}
 	}
+}
+
+func TestRepeatedValuesAcrossBuffers(t *testing.T) {
+	var points []promql.FPoint
+	want := []byte(`,"values":[`)
+	for i := range int64(spillBytes) {
+		value := [...]float64{0, math.Copysign(0, -1), 1.0 / 3, math.NaN()}[i/5000%4]
+		points = append(points, promql.FPoint{T: i, F: value})
+		want = append(appendPoint(want, i, value), ',')
+	}
+	want[len(want)-1] = ']'
+
+	w := httptest.NewRecorder()
+	b := newBody(w, httptest.NewRequest(http.MethodGet, "/", nil), http.StatusOK, jsonType)
+	require.True(t, encodeFloats(b, points))
+	require.NoError(t, b.close())
+	require.Equal(t, want, w.Body.Bytes())
 }

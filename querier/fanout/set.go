@@ -94,6 +94,9 @@ func (s *partSet) At() chunk.Series { return s.last }
 // Err returns what ended the set early.
 func (s *partSet) Err() error { return s.err }
 
+// Left implements chunk.Left.
+func (s *partSet) Left() int { return chunk.Left(s.cur) }
+
 // Close ends the life of all series.
 func (s *partSet) Close() error {
 	var errs []error
@@ -117,3 +120,6 @@ func (s nodeSet) Err() error {
 	}
 	return nil
 }
+
+// Left implements chunk.Left.
+func (s nodeSet) Left() int { return chunk.Left(s.SeriesSet) }

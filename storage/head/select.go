@@ -26,9 +26,14 @@ func (h *Head) Select(sel series.Selector) ([]chunk.Series, error) {
 	}
 	g := h.newGather(sel)
 	g.generation, g.removals = generation, h.index.Removals()
-	if sel.Limit == 0 && sel.Shards == nil {
+	if sel.Limit == 0 {
 		const maxExpected = 4096 // Memory is only taken for series that turn out to have samples.
-		g.found = make([]chunk.Series, 0, min(ids.GetCardinality(), maxExpected))
+		expected := ids.GetCardinality()
+		if sel.Shards != nil {
+			expected = expected * uint64(sel.Shards.Len()) >> sel.Shards.Bits
+		}
+		expected = min(expected, maxExpected)
+		g.found, g.ids = make([]chunk.Series, 0, expected), make([]uint32, 0, expected)
 	}
 	buf := make([]uint32, min(4*pageSeries, ids.GetCardinality()))
 	var ahead []uint32
