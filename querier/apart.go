@@ -12,9 +12,9 @@ import (
 // waiting. They share memory, metrics and the list of running queries. It has no cache, and must not be closed.
 func (e *Engine) Apart() *Engine {
 	a := e.share()
-	a.gate = newGates(&e.opts, e.metrics)
-	a.lookups = newGates(&e.opts, e.metrics)
-	a.served = newGates(&e.opts, e.metrics)
+	a.gate = newGates(&e.opts, e.metrics, e.opts.MaxQueued)
+	a.lookups = newGates(&e.opts, e.metrics, e.opts.MaxQueued)
+	a.served = newGates(&e.opts, e.metrics, e.opts.shortQueue)
 	return a
 }
 
@@ -42,7 +42,7 @@ func (e *Engine) share() *Engine {
 	return &Engine{
 		opts: e.opts, promql: e.promql, parser: e.parser, view: e.view, fanout: e.fanout, local: e.local, memory: e.memory, helpers: e.helpers,
 		gate: e.gate, lookups: e.lookups, served: e.served, merges: e.merges, watch: e.watch, running: e.running, metrics: e.metrics,
-		forks: e.forks, own: e.own, pager: e.pager, sliceSizes: e.sliceSizes,
+		forks: e.forks, own: e.own, pager: e.pager, sliceSizes: e.sliceSizes, expensive: e.expensive, blocks: e.blocks,
 		active: &activeFile{suspects: e.active.suspects}, // The slots of the file are for the queue of the first engine.
 	}
 }

@@ -3,6 +3,7 @@ package querier
 import (
 	"context"
 	"sync/atomic"
+	"time"
 
 	"github.com/barograph-db/barograph/storage/chunk"
 )
@@ -16,6 +17,8 @@ type pool struct {
 	// released is the sum of all bytes that were given back.
 	released atomic.Int64
 	waitlist *waitlist
+	// shortage is recorded whenever a request lacks memory, or goes on waiting for it.
+	shortage lastEvent
 }
 
 // reserveOf returns pool.reserve: a sixteenth of the memory, as far as that leaves room for a user's largest query.
@@ -38,7 +41,7 @@ func (p *pool) limitFor(c *consumer) int64 {
 // countRejection counts a request that has failed for lack of shared memory.
 func (p *pool) countRejection(c *consumer) {
 	p.metrics.limits.WithLabelValues(string(limitBytes)).Inc()
-	c.reject()
+	p.metrics.countRejection(c)
 }
 
 // UsedBytes returns the sum of all memory that requests have used and released, including rules and requests of other nodes.
@@ -64,10 +67,12 @@ type Account struct {
 	max      int64
 	used     atomic.Int64
 	series   atomic.Int64
-	// samples is the number of samples that were read so far, for Running.
+	// samples is the number of samples that were read so far, unless an execution counts them.
 	samples atomic.Int64
 	// stop cancels the query; nil while nothing is evaluated.
 	stop context.CancelCauseFunc
+	// abort ends the response to the request; see OnAbort.
+	abort func()
 }
 
 // account opens the account of a request.
@@ -92,10 +97,14 @@ func (a *Account) Take(n int64, what string) error {
 	free := limit - after.node
 	inShare := withinShare(after.consumer, free)
 	if free >= 0 && inShare && (a.execution == nil || p.waitlist.allows(a.execution, after.query, free)) {
+		if a.execution != nil {
+			a.execution.job.meter.observeBytes(after.query)
+		}
 		return nil
 	}
 	a.used.Add(-n)
 	a.add(-n)
+	p.shortage.record()
 
 	// Rules without an owner have a share too, but it is no user's quota.
 	isUser := a.consumer != nil && a.consumer.user != ""
@@ -169,7 +178,15 @@ func (a *Account) see(s chunk.Series) {
 	for i := range s.Chunks {
 		n += s.Chunks[i].Samples
 	}
-	a.samples.Add(int64(n))
+	a.addSamples(int64(n))
+}
+
+func (a *Account) addSamples(n int64) {
+	if a.execution != nil {
+		a.execution.job.meter.samples.Add(n)
+	} else {
+		a.samples.Add(n)
+	}
 }
 
 // count adds series, or returns an error with the selector if there are too many.
@@ -200,6 +217,13 @@ func (a *Account) Close() {
 		a.release(a.used.Swap(0))
 	}
 }
+
+// MemoryIsShort reports whether any request of the node is waiting for memory, or has just been refused some.
+func (a *Account) MemoryIsShort() bool { return a.pool.shortage.within(time.Second) }
+
+// OnAbort sets the function with which Engine.End stops the response to a query of this request. It must not block, and must be
+// set before the first query.
+func (a *Account) OnAbort(abort func()) { a.abort = abort }
 
 type accountKey struct{}
 

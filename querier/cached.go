@@ -2,6 +2,7 @@ package querier
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/barograph-db/barograph/querier/fanout"
 	"github.com/barograph-db/barograph/querier/plan"
 	"github.com/barograph-db/barograph/querier/selectors"
+	"github.com/barograph-db/barograph/storage/changes"
 	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/scope"
 	"github.com/barograph-db/barograph/storage/series"
@@ -32,22 +34,27 @@ type cachedRange struct {
 	read      *fanout.Origins // the nodes that computed steps were read from
 }
 
-// cacheable returns nil if the query can't use the cache.
-func (e *Engine) cacheable(ctx context.Context, text string, w Window, opts QueryOptions) *cachedRange {
-	if e.results == nil {
-		return nil
-	}
+// withCache evaluates a range query, and uses the cache if it can.
+func (e *Engine) withCache(ctx context.Context, text string, w Window, opts QueryOptions) (*Result, error) {
 	a := &cachedRange{engine: e, text: text, opts: opts, execution: e.executionOf(ctx)}
-	if opts.NoCache || opts.NoPushDown || opts.Explain || opts.PerStepStats || !a.place(w, scope.Of(ctx)) || !a.open(ctx) {
-		a.count(cache.Uncacheable)
-		return nil
+	bypassed := opts.NoCache || opts.NoPushDown || opts.Explain || opts.PerStepStats
+	if !bypassed && a.place(w, scope.Of(ctx)) {
+		if err := a.awaitEqual(ctx); err != nil {
+			return nil, err
+		}
+		if a.open(ctx) {
+			return a.run(ctx)
+		}
+		e.endFlight(a.execution, false)
 	}
-	return a
+
+	a.count(cache.Uncacheable)
+	return e.compute(ctx, text, w, opts)
 }
 
 // count counts how the cache has served the query, unless an earlier attempt was counted.
 func (a *cachedRange) count(outcome cache.Outcome) {
-	if !a.execution.restarted {
+	if a.execution.attempts == 1 {
 		a.engine.results.Count(outcome)
 	}
 }
@@ -82,9 +89,10 @@ func (a *cachedRange) run(ctx context.Context) (*Result, error) {
 		e.opts.OnRead(ctx, a.entry.Reads)
 	}
 	a.view = e.view()
-	now, changed, ok := e.moments(ctx, a.view, a.entry.Stamps)
+	now, changed, ok := e.moments(changes.ForMetrics(ctx, metricsOf(a.entry.Reads)), a.view, a.entry.Stamps)
 	if !ok {
 		a.count(cache.Unknown)
+		e.endFlight(a.execution, false)
 		return a.compute(ctx, a.want)
 	}
 	if a.entry.Stamps.View != now.View {
@@ -103,7 +111,7 @@ func (a *cachedRange) run(ctx context.Context) (*Result, error) {
 	for _, steps := range missing {
 		computed += steps.Len()
 	}
-	if !a.execution.restarted {
+	if a.execution.attempts == 1 {
 		e.results.CountSteps(a.want.Len()-computed, computed, gone)
 	}
 	switch computed {
@@ -116,6 +124,17 @@ func (a *cachedRange) run(ctx context.Context) (*Result, error) {
 		a.count(cache.Partial)
 	}
 	return a.rest(ctx, entry, missing)
+}
+
+// metricsOf returns the metrics that a query reads, or nil if a selector does not name them.
+func metricsOf(reads []selectors.Read) (metrics []changes.Metric) {
+	for _, r := range reads {
+		if r.Metric == "" {
+			return nil
+		}
+		metrics = append(metrics, changes.MetricOf(r.Metric))
+	}
+	return metrics
 }
 
 // compute evaluates some steps.
@@ -181,14 +200,15 @@ func (a *cachedRange) stamps(entry *cache.Entry, computed []cache.Computed) (_ c
 }
 
 // describesAllSteps reports whether an annotation mentions a number of steps, or an interval of deltas that only some of them may
-// have. It would be wrong for a result that has other steps, or is combined from parts.
+// have. It would be wrong for a result that has other steps, or is combined from parts. The common info about
+// monotonicity has such a number too, which the cache leaves out.
 func describesAllSteps(notes annotations.Annotations) bool {
 	for _, n := range notes {
-		if deltas.IsRangeInfo(n.Error()) {
+		if deltas.IsRangeInfo(n.Error()) || errors.Is(n, annotations.StartTimeOverlapWarning) {
 			return true
 		}
 	}
-	return countsSteps(notes)
+	return false
 }
 
 // rest computes the missing steps, and combines the result.

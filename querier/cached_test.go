@@ -26,6 +26,7 @@ import (
 	"github.com/barograph-db/barograph/querier/leaf"
 	"github.com/barograph-db/barograph/querier/queriertest"
 	"github.com/barograph-db/barograph/storage"
+	"github.com/barograph-db/barograph/storage/changes"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/frame"
@@ -518,6 +519,47 @@ func TestLateSamplesShowAtOnce(t *testing.T) {
 	m := labels.MustNewMatcher(labels.MatchEqual, "instance", "late")
 	require.NoError(t, d.db.Delete(context.Background(), 0, d.now, m))
 	require.Equal(t, before, ask())
+}
+
+func TestLateSamplesInvalidateOnlyTheirMetrics(t *testing.T) {
+	d := newDashboard(t, querier.Options{})
+	d.scrape(3, 2*time.Hour)
+	for i, tc := range []struct {
+		expr    string
+		metrics int
+		hit     bool
+	}{
+		{"max(m_total)", 1, true},
+		{`max({__name__=~"m_total|up"})`, changes.MaxMetrics, true},
+		{"max(m_total)", changes.MaxMetrics + 1, false},
+		{`max({job="1"})`, 1, false},
+		{"max(m_total) + max(late_0)", 1, false},
+	} {
+		d.ask(tc.expr, querier.QueryOptions{})
+		var late []sample
+		for m := range tc.metrics {
+			late = append(late, sample{series.FromStrings("__name__", fmt.Sprint("late_", m)), series.Sample{T: d.now - 1_800_000 + int64(i)}})
+		}
+		write(t, d.db, late)
+
+		hits := d.requests("hit")
+		d.ask(tc.expr, querier.QueryOptions{})
+		require.Equal(t, tc.hit, d.requests("hit") > hits, "%+v", tc)
+	}
+}
+
+func TestInfoAboutMonotonicityIsCached(t *testing.T) {
+	d := newDashboard(t, querier.Options{})
+	for le, count := range map[string]float64{"1": 5, "2": 4, "+Inf": 6} {
+		write(t, d.db, []sample{{series.FromStrings("__name__", "m_bucket", "le", le), series.Sample{T: d.now - 600_000, V: count}}})
+	}
+	const expr = "histogram_quantile(0.5, m_bucket)"
+	require.Contains(t, notes(d.ask(expr, querier.QueryOptions{}), expr)[0], "from buckets 2 to 2")
+
+	first, second := d.ask(expr, querier.QueryOptions{}), d.ask(expr, querier.QueryOptions{})
+	require.EqualValues(t, 2, d.requests("hit"))
+	require.Regexp(t, `^PromQL info: .* monotonicity [^,]* \(1:25\)$`, notes(first, expr)[0])
+	require.NotContains(t, second.Warnings.AsErrors()[0].Error(), "(1:25)", "queries share no annotations")
 }
 
 func TestWhatIsNotCached(t *testing.T) {

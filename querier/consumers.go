@@ -53,13 +53,6 @@ func (c *consumer) roomFor(n int64) int64 {
 	return n + (c.bytes.Load()+n+shareRatio-1)/shareRatio
 }
 
-// reject counts a request that the queue or the memory had no room for.
-func (c *consumer) reject() {
-	if c != nil {
-		c.rejected.Inc()
-	}
-}
-
 // observe counts a query that has ended.
 func (c *consumer) observe(took time.Duration) {
 	if c != nil {

@@ -68,8 +68,12 @@
 // Other nodes and regions receive ordinary matchers, and know nothing of users. The result cache has the scope in its key.
 // Errors, warnings and explanations name no nodes if the user has a scope (Conceal).
 //
-// Users take turns in the queues (gate.go), and none can fill a queue or use up the memory (consumers.go).
+// Users take turns in the queues (gate.go), and so do the readers that share one (lane.go). None can fill a queue (queue.go) or use
+// up the memory (consumers.go). Equal range queries wait for each other, and then use the cache (flights.go).
 // Rules have queues of their own (gates.go), and cheap rule groups a reserve of memory (budget.go).
+//
+// An operator sees what runs (running.go), what was expensive (expensive.go) and who fills the node (congestion.go), and can
+// stop it (blocked.go).
 //
 // All exported methods of Engine may be called concurrently.
 package querier

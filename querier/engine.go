@@ -53,6 +53,10 @@ type Engine struct {
 	metrics *metrics
 	results *cache.Cache // nil if there is no cache
 	silence silence      // nodes that did not answer about changes
+	flights flights
+
+	expensive *expensiveLog
+	blocks    *atomic.Pointer[[]Block]
 
 	sliceSizes slicing.Sizes
 
@@ -84,10 +88,11 @@ func New(store leaf.Store, opts Options) (*Engine, error) {
 	e.memory = &pool{max: opts.MaxBytes, reserve: reserveOf(&opts), metrics: e.metrics, waitlist: newWaitlist(&opts)}
 	e.watch = newWatch(opts.MaxMemory, e.metrics)
 	e.running, e.helpers = newRunning(), &eval.Helpers{}
-	e.gate = newGates(&opts, e.metrics)
-	e.lookups = newGates(&opts, e.metrics)
-	e.served = newGates(&opts, e.metrics)
-	e.merges = newGates(&opts, e.metrics)
+	e.expensive, e.blocks = new(expensiveLog), new(atomic.Pointer[[]Block])
+	e.gate = newGates(&opts, e.metrics, opts.MaxQueued).withSmallSlot()
+	e.lookups = newGates(&opts, e.metrics, opts.MaxQueued)
+	e.served = newGates(&opts, e.metrics, opts.shortQueue).withSmallSlot()
+	e.merges = newGates(&opts, e.metrics, opts.shortQueue).withSmallSlot()
 	if opts.Cluster.Placement != nil {
 		e.local = leaf.Holding(e.local, opts.Cluster.holds)
 	}
@@ -198,43 +203,39 @@ type Result struct {
 	close   func()
 }
 
-// Close releases the memory of the value, which counts towards the node's limit until then.
+// Close releases the memory of the value. Until then, it counts towards the node's limit, and the query is listed as running.
 func (r *Result) Close() { r.close() }
 
 // Instant evaluates expr at t. KindOf returns the kind of its errors. The caller must close the result.
 func (e *Engine) Instant(ctx context.Context, expr string, t time.Time, opts QueryOptions) (*Result, error) {
-	begin := time.Now()
 	build := func(q promstorage.Queryable, qo promql.QueryOpts) (promql.Query, error) {
 		return e.NewInstantQuery(ctx, q, qo, expr, t)
 	}
 	if opts.Plan {
 		return e.plan(ctx, opts, build)
 	}
-	res, err := e.execute(ctx, &subject{text: expr, start: t, end: t}, opts, func(ctx context.Context) (*Result, error) {
+	return e.execute(ctx, instant, &subject{text: expr, start: t, end: t}, opts, func(ctx context.Context) (*Result, error) {
 		q, err := e.begin(ctx, opts, build)
 		if err != nil {
 			return nil, err
 		}
 		return e.evaluate(ctx, q, opts)
 	})
-	return e.finish(ctx, instant, Finished{Query: expr, Start: t, End: t, Took: time.Since(begin), Err: err}, res)
 }
 
 // Range evaluates expr at each step of the window. KindOf returns the kind of its errors. The caller must close the
 // result.
 func (e *Engine) Range(ctx context.Context, expr string, w Window, opts QueryOptions) (res *Result, err error) {
-	begin := time.Now()
 	if opts.Plan {
 		return e.planRange(ctx, expr, w, opts)
 	}
 	about := &subject{text: expr, start: w.Start, end: w.End, step: w.Step}
-	res, err = e.execute(ctx, about, opts, func(ctx context.Context) (*Result, error) {
-		if a := e.cacheable(ctx, expr, w, opts); a != nil {
-			return a.run(ctx)
+	return e.execute(ctx, ranged, about, opts, func(ctx context.Context) (*Result, error) {
+		if e.results != nil {
+			return e.withCache(ctx, expr, w, opts)
 		}
 		return e.compute(ctx, expr, w, opts)
 	})
-	return e.finish(ctx, ranged, Finished{Query: expr, Start: w.Start, End: w.End, Step: w.Step, Took: time.Since(begin), Err: err}, res)
 }
 
 // compute evaluates all steps of the window. The limits on their number apply to all slices together.
@@ -287,7 +288,6 @@ func (e *Engine) begin(ctx context.Context, opts QueryOptions, build builder) (*
 // evaluate evaluates a query, or some of its steps, for the execution in ctx. The query is closed with the result, or after an error.
 func (e *Engine) evaluate(ctx context.Context, q *query, opts QueryOptions) (*Result, error) {
 	x := e.executionOf(ctx)
-	x.current.Store(q.source.account)
 	if s, ok := q.Statement().(*parser.EvalStmt); ok && !leaf.IsForRule(ctx) && x.firstRead() {
 		e.opts.OnRead(ctx, selectors.Reads(s.Expr))
 	}

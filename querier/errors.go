@@ -83,7 +83,7 @@ func limitError(kind Kind, l limitName, value int64, format string, args ...any)
 type shortageError struct {
 	err   error
 	need  int64 // bytes that the query would have held
-	quota bool  // Its user has exceeded its share, so it does not start again.
+	quota bool  // Its user has exceeded its share.
 }
 
 func (e *shortageError) Error() string { return e.err.Error() }

@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/barograph-db/barograph/querier/leaf/wire"
 	"github.com/barograph-db/barograph/storage/coverage"
 )
 
@@ -15,15 +17,20 @@ type execution struct {
 	job      job
 	pool     *pool
 	consumer *consumer
-	// held is the sum of its accounts, and current is the account of the latest evaluation.
-	held    atomic.Int64
-	current atomic.Pointer[Account]
+	// held is the sum of its accounts.
+	held atomic.Int64
 	// claim is how many bytes the queries behind it in the waitlist must leave for it.
 	claim atomic.Int64
+	// waitingBytes is what its request holds while it is on the waitlist, whose lock guards it.
+	waitingBytes int64
 
 	// These fields belong to the goroutine that runs the query.
-	counted   bool // Options.OnRead has been called
-	restarted bool // It has joined the waitlist.
+	counted    bool // Options.OnRead has been called
+	attempts   int
+	waitlisted bool
+	isLarge    bool    // It has outlasted the slot for small queries.
+	interrupt  func()  // ends the attempt; nil if it may not use that slot
+	flight     *flight // that it leads, or nil
 }
 
 type executionKey struct{}
@@ -39,50 +46,101 @@ func (e *Engine) executionOf(ctx context.Context) *execution {
 // attempt evaluates a query from the start. After an error, it holds neither memory nor a slot.
 type attempt func(context.Context) (*Result, error)
 
-// execute runs a query within its timeout, and starts it again whenever it has lacked only memory that other requests hold.
-func (e *Engine) execute(ctx context.Context, about *subject, opts QueryOptions, try attempt) (*Result, error) {
+// execute runs a query, and lists it until its result is closed.
+func (e *Engine) execute(ctx context.Context, kind queryKind, about *subject, opts QueryOptions, try attempt) (*Result, error) {
 	x := &execution{pool: e.memory, consumer: e.metrics.consumers.of(ctx)}
-	x.job.began, x.job.execution = time.Now(), x
+	x.job.began, x.job.execution, x.job.request = time.Now(), x, AccountOf(ctx)
 	x.job.subject.Store(about)
-	ctx = e.running.enter(context.WithValue(ctx, executionKey{}, x), &x.job)
-	defer e.running.leave(&x.job)
-	defer e.memory.waitlist.leave(x)
+	listed := e.running.enter(context.WithValue(ctx, executionKey{}, x), &x.job)
+	defer func() {
+		if !x.job.sending.Load() {
+			e.running.leave(&x.job)
+		}
+	}()
 
+	res, err := e.runAttempts(listed, x, opts, try)
+	e.finish(ctx, kind, &x.job, res, err)
+	if err != nil {
+		return nil, Conceal(ctx, err)
+	}
+
+	release := res.close
+	res.close = sync.OnceFunc(func() {
+		e.running.leave(&x.job)
+		release()
+	})
+	x.job.turn.Store(true)
+	x.job.sending.Store(true)
+	return res, nil
+}
+
+// runAttempts runs a query within its timeout. It starts it again if it has outlasted the slot for small queries, and whenever it
+// has lacked only memory that other requests hold.
+func (e *Engine) runAttempts(ctx context.Context, x *execution, opts QueryOptions, try attempt) (*Result, error) {
+	if err := e.checkBlocks(x.job.user, &x.job.asker, x.job.subject.Load().text); err != nil {
+		return nil, err
+	}
 	timeout := e.opts.Timeout
 	if opts.Timeout > 0 {
 		timeout = min(timeout, opts.Timeout)
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+	defer e.memory.waitlist.leave(x)
+	defer func() { e.endFlight(x, ctx.Err() != nil) }()
 
-	policy := cmp.Or(opts.Policy, coverage.PolicyOf(ctx))
 	need := int64(0)
 	for {
-		res, covered, err := coverage.Read(ctx, policy, try)
-		if err == nil {
-			res.Coverage = covered
-			res, err = e.limit(ctx, res, opts.Limit)
-		}
-		short, ok := errors.AsType[*shortageError](err)
-		if !ok {
+		res, err := e.runAttempt(ctx, x, opts, try)
+		short, isShort := errors.AsType[*shortageError](err)
+		switch {
+		case errors.Is(err, wire.ErrRequeued):
+			x.isLarge = true
+		case !isShort:
 			return res, err
-		}
-
-		need = max(need, short.need)
-		if short.quota || !e.awaitMemory(ctx, x, need) {
-			if errors.Is(ctx.Err(), context.Canceled) {
-				return nil, e.explain(because(ctx, ctx.Err()))
+		default:
+			need = max(need, short.need)
+			if !e.awaitMemory(ctx, x, need) {
+				return nil, e.shortOfMemory(ctx, x, err)
 			}
-			// Even if the time is up, the limit is the more useful error.
-			e.memory.countRejection(x.consumer)
-			return nil, err
+			e.metrics.restarts.Inc()
 		}
 
-		e.metrics.restarts.Inc()
 		if e.onRestart != nil {
 			e.onRestart()
 		}
 	}
+}
+
+func (e *Engine) runAttempt(ctx context.Context, x *execution, opts QueryOptions, try attempt) (*Result, error) {
+	x.attempts++
+	x.interrupt = nil
+	if !x.isLarge && !x.job.asker.Rule {
+		var cancel context.CancelCauseFunc
+		ctx, cancel = context.WithCancelCause(ctx)
+		defer cancel(nil)
+		x.interrupt = func() { cancel(wire.ErrRequeued) }
+	}
+
+	res, covered, err := coverage.Read(ctx, cmp.Or(opts.Policy, coverage.PolicyOf(ctx)), try)
+	switch {
+	case err != nil && x.interrupt != nil && errors.Is(context.Cause(ctx), wire.ErrRequeued):
+		return nil, wire.ErrRequeued // Not all errors have their cause.
+	case err != nil:
+		return nil, err
+	}
+	res.Coverage = covered
+	return e.limit(ctx, res, opts.Limit)
+}
+
+// shortOfMemory returns the error of a query that can't wait for memory any longer.
+func (e *Engine) shortOfMemory(ctx context.Context, x *execution, shortage error) error {
+	if errors.Is(ctx.Err(), context.Canceled) {
+		return e.explain(because(ctx, ctx.Err()))
+	}
+	// Even if the time is up, the limit is the more useful error.
+	e.memory.countRejection(x.consumer)
+	return shortage
 }
 
 // firstRead reports whether Options.OnRead is still to be called, which the caller then does.

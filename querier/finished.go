@@ -18,25 +18,32 @@ type Finished struct {
 	Step       time.Duration
 	// Took includes the time in the queue.
 	Took time.Duration
+	Cost Cost
 	// Stats is nil if the query has failed. It is only valid during the call.
 	Stats *stats.Statistics
 	// Err has the details that Conceal withholds from users with a scope.
 	Err error
 }
 
-// finish counts and reports a query that has ended, and returns its outcome as the caller may see it.
-func (e *Engine) finish(ctx context.Context, k queryKind, f Finished, res *Result) (*Result, error) {
-	if f.Err == nil {
+// finish counts and reports a query that has ended.
+func (e *Engine) finish(ctx context.Context, k queryKind, j *job, res *Result, err error) {
+	about, now := j.subject.Load(), time.Now()
+	f := Finished{
+		Asker: j.asker, Query: about.text, Start: about.start, End: about.end, Step: about.step,
+		Took: now.Sub(j.began), Cost: j.meter.cost(), Err: err,
+	}
+	if err == nil {
 		res.Warnings = deltas.MergeRangeInfos(res.Warnings)
+		f.Stats = res.Stats
 	}
 
-	e.metrics.observe(k, f.Err, f.Took)
-	e.metrics.consumers.of(ctx).observe(f.Took)
+	e.metrics.observe(k, err, f.Took)
+	j.execution.consumer.observe(f.Took)
+	e.expensive.record(UserName(j.user), &f, now)
+	if !f.Rule && f.Took-f.Cost.Evaluated >= longWait {
+		e.metrics.heldUp.record()
+	}
 	if e.opts.OnQuery != nil {
-		if f.Asker = askerOf(ctx); f.Err == nil {
-			f.Stats = res.Stats
-		}
 		e.opts.OnQuery(ctx, f)
 	}
-	return res, Conceal(ctx, f.Err)
 }

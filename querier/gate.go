@@ -2,195 +2,238 @@ package querier
 
 import (
 	"context"
-	"math"
-	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/barograph-db/barograph/storage/scope"
 )
 
+// smallQueryTimeout is how long a query may run in the slot for small queries.
+const smallQueryTimeout = 250 * time.Millisecond
+
 // gate limits how many queries run. Some more wait, and all others are rejected.
 //
-// Each consumer has a lane, in which its queries wait in the order of their arrival. A free slot goes to the lane with the
-// fewest running queries, and lanes with equally many take turns. The last free slot only goes to a consumer that has no
-// other, so that a user who floods the node delays nobody else.
+// Each consumer has a lane, and each reader a queue in its consumer's lane (lane.go). A free slot goes to the lane with the
+// fewest running queries, and there to the reader with the fewest. Those with equally many take turns. The last free slot only
+// goes to a consumer that has no other, so that a user who floods the node delays nobody else. Clients without a user share one
+// lane, to which that does not apply.
 //
-// Clients without a user share one lane, which may take all slots and the whole queue. Rules without an owner are not
-// limited to a share of the queue: they may wait even if the queue is full, up to its length.
+// Slots become free only when queries end, which can take minutes. So a gate may set one aside for small queries. Nobody knows in
+// advance which those are: any query may try, and is interrupted after smallQueryTimeout.
 type gate struct {
-	slots     int
-	maxQueued int64
-	metrics   *metrics
-	queued    atomic.Int64 // changed under the lock
+	gateOptions
+	metrics *metrics
+	queued  atomic.Int64 // changed under the lock
 
 	mu struct {
 		sync.Mutex
-		free    []int
-		holders []*lane             // by slot
-		lanes   map[*consumer]*lane // those with running or waiting queries
-		turns   []*lane             // those with waiting queries, the next one first
+		free        []int
+		holders     []*ticket           // by slot
+		small       *ticket             // holds the slot for small queries
+		lanes       map[*consumer]*lane // those with running or waiting queries
+		queuedBytes int64
+		lastTurn    uint64 // see contender.turns
 	}
 }
 
-// lane has the queries of one consumer in a gate. It is guarded by the gate's lock.
-type lane struct {
-	consumer *consumer // nil for clients without a user
-	limit    int       // of running queries; 0 means no limit
-	running  int
-	waiting  []chan int // Each receives its slot.
+type gateOptions struct {
+	slots int
+	// hasSmallSlot sets one of the slots aside for small queries.
+	hasSmallSlot bool
+	queueLimits
 }
 
-func newGate(slots, maxQueued int, m *metrics) *gate {
-	g := &gate{slots: slots, maxQueued: int64(maxQueued), metrics: m}
-	g.mu.holders, g.mu.lanes = make([]*lane, slots), map[*consumer]*lane{}
-	for i := range slots {
-		g.mu.free = append(g.mu.free, slots-1-i)
+func newGate(opts gateOptions, m *metrics) *gate {
+	g := &gate{gateOptions: opts, metrics: m}
+	g.mu.holders, g.mu.lanes = make([]*ticket, opts.slots), map[*consumer]*lane{}
+	for i := range opts.slots {
+		g.mu.free = append(g.mu.free, opts.slots-1-i)
 	}
 	return g
 }
 
 // enter waits for a slot. The caller must leave it.
-func (g *gate) enter(ctx context.Context) (slot int, err error) {
+//
+// A request that can start again passes interrupt, and may then get the slot for small queries. interrupt is called if it stays
+// there too long, but never after leave has returned. It must not block.
+func (g *gate) enter(ctx context.Context, interrupt func()) (slot int, err error) {
 	if err := ctx.Err(); err != nil {
 		return 0, err
 	}
-	c, limit := g.metrics.consumers.of(ctx), 0
-	if c != nil && !c.rules {
-		limit = scope.UserOf(ctx).Limits.ConcurrentQueries
+	t := &ticket{kind: large}
+	if g.hasSmallSlot && interrupt != nil {
+		t.kind, t.interrupt = untried, interrupt
 	}
-	l, slot, granted, err := g.arrive(c, limit)
-	if granted == nil {
-		return slot, err
+	if err := g.arrive(ctx, t); err != nil {
+		return 0, err
 	}
+	if t.outcome == nil {
+		return t.slot, nil
+	}
+
 	select {
-	case slot = <-granted:
-		return slot, nil
+	case err := <-t.outcome:
+		return t.slot, err
 	case <-ctx.Done():
-		if !g.withdraw(l, granted) {
-			g.leave(<-granted)
+		if !g.withdraw(t) && <-t.outcome == nil {
+			g.leave(t.slot)
 		}
 		return 0, ctx.Err()
 	}
 }
 
-// arrive returns a slot, or a channel that will receive one, or an error if the request may not wait.
-func (g *gate) arrive(c *consumer, limit int) (l *lane, slot int, granted chan int, err error) {
+// arrive gives a ticket a slot, or else a place in the queue. It returns an error if there is neither.
+func (g *gate) arrive(ctx context.Context, t *ticket) error {
+	c, limit := g.metrics.consumers.of(ctx), 0
+	if c != nil && !c.rules {
+		limit = scope.UserOf(ctx).Limits.ConcurrentQueries
+	}
+	key := readerOf(ctx)
+
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if l = g.mu.lanes[c]; l == nil {
-		l = &lane{consumer: c}
+	l := g.mu.lanes[c]
+	if l == nil {
+		l = &lane{consumer: c, limit: limit, readers: map[readerKey]*reader{}}
 		g.mu.lanes[c] = l
 	}
 	if l.limit != limit { // A reload has changed it.
 		l.limit = limit
 		g.dispatchLocked()
 	}
-	if g.mayRunLocked(l) { // Then no query of the lane is waiting.
-		return l, g.startLocked(l), nil, nil
-	}
-	switch own, left := int64(len(l.waiting)), g.maxQueued-g.queued.Load(); {
-	case c != nil && c.user == "" && c.rules && own < g.maxQueued:
-	case left <= 0:
-		err = g.metrics.limited(TooMany, limitQueued, g.maxQueued, "%d queries are running, and the queue is full", g.slots-len(g.mu.free))
-	case c != nil && own > 0 && !withinShare(own+1, left-1):
-		err = g.metrics.limited(TooMany, limitQueued, g.maxQueued, "%d queries of this user are waiting, which is its share of the queue", own)
-	}
-	if err != nil {
-		c.reject()
-		g.forgetLocked(l)
-		return nil, 0, nil, err
-	}
-	granted = make(chan int, 1)
-	if l.waiting = append(l.waiting, granted); len(l.waiting) == 1 {
-		g.mu.turns = append(g.mu.turns, l)
-	}
-	g.countWaiting(l, 1)
-	return l, 0, granted, nil
-}
+	t.lane, t.reader = l, l.reader(key)
+	t.reader.requests++
 
-// withdraw removes a request from the queue. It returns false if the request has been given a slot.
-func (g *gate) withdraw(l *lane, granted chan int) bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	i := slices.Index(l.waiting, granted)
-	if i < 0 {
-		return false
+	// If a slot is available, no waiting request can use it.
+	switch {
+	case t.kind != follower && g.mayStartLocked(l, regularSlot):
+		g.startLocked(t, regularSlot)
+	case t.kind == untried && g.mayStartLocked(l, smallSlot):
+		g.startLocked(t, smallSlot)
+	default:
+		return g.enqueueLocked(ctx, t)
 	}
-	if l.waiting = slices.Delete(l.waiting, i, i+1); len(l.waiting) == 0 {
-		g.mu.turns = slices.DeleteFunc(g.mu.turns, func(other *lane) bool { return other == l })
-	}
-	g.countWaiting(l, -1)
-	g.forgetLocked(l)
-	return true
+	return nil
 }
 
 func (g *gate) leave(slot int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	l := g.mu.holders[slot]
+	t := g.mu.holders[slot]
 	g.mu.holders[slot], g.mu.free = nil, append(g.mu.free, slot)
-	l.running--
-	if l.consumer != nil {
-		l.consumer.running.Dec()
+	if t == g.mu.small {
+		t.timer.Stop()
+		g.mu.small = nil
+	} else {
+		t.countRunning(-1)
 	}
-	g.forgetLocked(l)
+	if c := t.lane.consumer; c != nil {
+		c.running.Dec()
+	}
+
+	g.forgetLocked(t)
 	g.dispatchLocked()
 }
 
-func (g *gate) mayRunLocked(l *lane) bool {
-	switch free := len(g.mu.free); {
-	case free == 0, l.limit > 0 && l.running >= l.limit:
-		return false
-	default:
-		return free > 1 || l.running == 0 || l.consumer == nil
+func (g *gate) mayStartLocked(l *lane, kind slotKind) bool {
+	running := l.running
+	if g.mu.small != nil && g.mu.small.lane == l {
+		running++
 	}
+	switch {
+	case l.limit > 0 && running >= l.limit:
+		return false
+	case kind == smallSlot:
+		return g.hasSmallSlot && g.mu.small == nil
+	}
+	return g.hasRegularSlotLocked(l)
 }
 
-func (g *gate) startLocked(l *lane) (slot int) {
-	last := len(g.mu.free) - 1
-	slot, g.mu.free = g.mu.free[last], g.mu.free[:last]
-	g.mu.holders[slot] = l
-	l.running++
-	if l.consumer != nil {
-		l.consumer.running.Inc()
+func (g *gate) hasRegularSlotLocked(l *lane) bool {
+	free := len(g.mu.free)
+	if g.hasSmallSlot && g.mu.small == nil {
+		free--
 	}
-	return slot
+	mayTakeLast := l.running == 0 || l.consumer == nil
+	return free > 1 || free == 1 && mayTakeLast
+}
+
+func (g *gate) startLocked(t *ticket, kind slotKind) {
+	last := len(g.mu.free) - 1
+	t.slot, g.mu.free = g.mu.free[last], g.mu.free[:last]
+	g.mu.holders[t.slot] = t
+	if kind == smallSlot {
+		g.mu.small = t
+		t.timer = time.AfterFunc(smallQueryTimeout, func() { g.expire(t) })
+	} else {
+		t.countRunning(1)
+	}
+	if c := t.lane.consumer; c != nil {
+		c.running.Inc()
+	}
+	g.sendToBackLocked(t, kind)
+}
+
+// sendToBackLocked puts the lane and the reader of a request behind those that wait for a kind of slot.
+func (g *gate) sendToBackLocked(t *ticket, kind slotKind) {
+	g.mu.lastTurn++
+	t.lane.turns[kind], t.reader.turns[kind] = g.mu.lastTurn, g.mu.lastTurn
+}
+
+// expire ends a request's time in the slot for small queries. It goes on if a regular slot has become available.
+func (g *gate) expire(t *ticket) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	switch {
+	case t != g.mu.small: // It has just left.
+	case g.hasRegularSlotLocked(t.lane):
+		g.mu.small = nil
+		t.countRunning(1)
+		g.dispatchLocked()
+	default:
+		g.metrics.requeued.Inc()
+		g.sendToBackLocked(t, smallSlot)
+		t.interrupt()
+	}
 }
 
 // dispatchLocked gives slots to waiting requests until none of them may run.
 func (g *gate) dispatchLocked() {
-	for {
-		next := -1
-		for i, l := range g.mu.turns {
-			if g.mayRunLocked(l) && (next < 0 || l.running < g.mu.turns[next].running) {
-				next = i
-			}
+	for _, kind := range [...]slotKind{regularSlot, smallSlot} {
+		for t := g.nextLocked(kind); t != nil; t = g.nextLocked(kind) {
+			g.dequeueLocked(t)
+			g.startLocked(t, kind)
+			t.outcome <- nil
 		}
-		if next < 0 {
-			return
-		}
-		l := g.mu.turns[next]
-		l.waiting[0] <- g.startLocked(l)
-		g.mu.turns = slices.Delete(g.mu.turns, next, next+1)
-		if l.waiting = l.waiting[1:]; len(l.waiting) > 0 {
-			g.mu.turns = append(g.mu.turns, l)
-		}
-		g.countWaiting(l, -1)
 	}
 }
 
-func (g *gate) countWaiting(l *lane, n int64) {
-	g.queued.Add(n)
-	if l.consumer != nil {
-		l.consumer.queued.Add(float64(n))
+// nextLocked returns the request that gets a slot of some kind now, or nil.
+func (g *gate) nextLocked(kind slotKind) *ticket {
+	if g.queued.Load() == 0 {
+		return nil
 	}
+	var next *lane
+	for _, l := range g.mu.lanes {
+		if l.wants(kind) && g.mayStartLocked(l, kind) && (next == nil || l.precedes(&next.contender, kind)) {
+			next = l
+		}
+	}
+	if next == nil {
+		return nil
+	}
+	return next.next(kind)
 }
 
-// forgetLocked drops the lane of a consumer if it has no queries.
-func (g *gate) forgetLocked(l *lane) {
-	if l.consumer != nil && l.running == 0 && len(l.waiting) == 0 {
-		delete(g.mu.lanes, l.consumer)
+// forgetLocked is called when a request neither runs nor waits any more. Readers and lanes exist only while they have requests.
+func (g *gate) forgetLocked(t *ticket) {
+	t.reader.requests--
+	if t.reader.requests == 0 {
+		delete(t.lane.readers, t.reader.key)
+	}
+	if len(t.lane.readers) == 0 {
+		delete(g.mu.lanes, t.lane.consumer)
 	}
 }
 
@@ -198,35 +241,4 @@ func (g *gate) running() int {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.slots - len(g.mu.free)
-}
-
-// Turn waits until a request that is not a query may run, for instance for label names or series. The returned context
-// has the time limit of a query. The caller must call done.
-func (e *Engine) Turn(ctx context.Context) (_ context.Context, done func(), err error) {
-	ctx, cancel := context.WithTimeout(ctx, e.opts.Timeout)
-	_, leave, err := e.lookups.enter(ctx)
-	if err != nil {
-		cancel()
-		return nil, nil, e.explain(err)
-	}
-	return ctx, func() {
-		cancel()
-		leave()
-	}, nil
-}
-
-// Queue waits until a request may run, or its context ends. The caller must call done.
-type Queue func(ctx context.Context) (done func(), err error)
-
-// NewQueue returns a queue for another kind of requests, which users share in the same way as that of queries. Any number
-// of requests may wait in it.
-func (e *Engine) NewQueue(slots int) Queue {
-	g := newGate(slots, math.MaxInt32, e.metrics)
-	return func(ctx context.Context) (func(), error) {
-		slot, err := g.enter(ctx)
-		if err != nil {
-			return nil, err
-		}
-		return func() { g.leave(slot) }, nil
-	}
 }

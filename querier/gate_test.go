@@ -18,12 +18,14 @@ import (
 )
 
 // crowd sends requests to a gate. They are named by their user: "-" has none, "a!" is a rule of a, and "!" a rule
-// without an owner.
+// without an owner. "a.x" is the reader x of a.
 type crowd struct {
 	t        *testing.T
 	gate     *gate
 	limits   map[string]int
 	requests []*visitor
+
+	headerBytes map[string]int64 // by name
 }
 
 type visitor struct {
@@ -47,14 +49,16 @@ func (v *visitor) become(state string) {
 func inCrowd(t *testing.T, slots, queue int, test func(*crowd)) {
 	bubble.Test(t, func(t *testing.T) {
 		e := newTestEngine(t, &fakeStore{}, Options{MaxConcurrency: slots, MaxQueued: queue})
-		c := &crowd{t: t, gate: e.gate.clients, limits: map[string]int{}}
+		g := newGate(gateOptions{slots: slots, queueLimits: newQueueLimits(&e.opts, queue)}, e.metrics)
+		c := &crowd{t: t, gate: g, limits: map[string]int{}}
 		test(c)
 		for running := c.in("running"); running != ""; running = c.in("running") {
 			c.finish(strings.Fields(running)[0])
 		}
 		require.Empty(t, c.in("waiting"))
-		require.Zero(t, e.gate.queued())
-		require.LessOrEqual(t, len(e.gate.clients.mu.lanes), 1, "only the lane without a user is kept")
+		require.Zero(t, g.queued.Load())
+		require.Zero(t, g.mu.queuedBytes)
+		require.Empty(t, g.mu.lanes)
 	})
 }
 
@@ -64,14 +68,16 @@ func (c *crowd) send(names string) {
 		if user, rule := strings.CutSuffix(name, "!"); user == "" {
 			ctx = AskedBy(ctx, Asker{Rule: true})
 		} else if name != "-" {
-			ctx = scope.WithUser(AskedBy(ctx, Asker{Rule: rule}), &scope.User{Name: user, Limits: scope.Limits{ConcurrentQueries: c.limits[user]}})
+			user, person, _ := strings.Cut(user, ".")
+			asker := Asker{Rule: rule, Person: person, HeaderBytes: c.headerBytes[name]}
+			ctx = scope.WithUser(AskedBy(ctx, asker), &scope.User{Name: user, Limits: scope.Limits{ConcurrentQueries: c.limits[user]}})
 		}
 		v := &visitor{name: name, cancel: cancel, state: make(chan string, 1)}
 		v.state <- "waiting"
 		c.requests = append(c.requests, v)
 		go func() {
 			var err error
-			switch v.slot, err = c.gate.enter(ctx); {
+			switch v.slot, err = c.gate.enter(ctx, nil); {
 			case err == nil:
 				v.become("running")
 			case KindOf(err) == TooMany:
@@ -188,6 +194,49 @@ func TestGateSharesTheQueue(t *testing.T) {
 		c.send("c")
 		c.expect("waiting", "a a a a a a! c")
 	})
+}
+
+func TestReadersTakeTurns(t *testing.T) {
+	inCrowd(t, 1, 100, func(c *crowd) {
+		c.send("a.x a.x a.x a.x a.y a.z b b")
+		for name := range strings.FieldsSeq("a.x a.x b a.y b a.z a.x a.x") { // More readers get their user no more turns.
+			c.expect("running", name)
+			c.finish(name)
+		}
+	})
+}
+
+func TestLongestQueueGivesWay(t *testing.T) {
+	inCrowd(t, 1, 8, func(c *crowd) {
+		c.send("a.x a.x a.x a.x a.x a.x a.x a.y a.y a.y a.y")
+		c.expect("waiting", "a.x a.x a.x a.y a.y a.y")
+		c.expect("rejected", "a.x a.x a.x a.y")
+	})
+}
+
+func TestGateBoundsWaitingBytes(t *testing.T) {
+	inCrowd(t, 1, 100, func(c *crowd) {
+		c.headerBytes = map[string]int64{"a.large": c.gate.maxQueuedBytes / 3}
+		c.send("- a.large a.large a.large a.small b")
+		c.expect("waiting", "a.large a.large a.small b")
+		c.expect("rejected", "a.large")
+	})
+}
+
+func TestLengthsOfQueues(t *testing.T) {
+	for name, tc := range map[string]struct {
+		opts           Options
+		clients, peers int64
+	}{
+		"default":         {Options{MaxConnections: 16384}, 4096, 200},
+		"few connections": {Options{MaxConnections: 512}, 200, 200},
+		"explicit":        {Options{MaxConnections: 16384, MaxQueued: 500}, 500, 500},
+	} {
+		tc.opts.EnsureDefaults() // New repeats that.
+		e := newTestEngine(t, &fakeStore{}, tc.opts)
+		require.Equal(t, tc.clients, e.gate.clients.maxQueued, name)
+		require.Equal(t, tc.peers, e.served.clients.maxQueued, name)
+	}
 }
 
 func TestUsersShareTheMemory(t *testing.T) {

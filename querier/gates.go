@@ -3,6 +3,7 @@ package querier
 import (
 	"cmp"
 	"context"
+	"math"
 
 	"github.com/barograph-db/barograph/querier/leaf"
 )
@@ -14,18 +15,29 @@ const maxRuleSlots = 1024
 // heavy query to end. For the same reason, cheap groups don't share theirs with expensive ones.
 type gates struct{ clients, rules, cheapRules *gate }
 
-func newGates(o *Options, m *metrics) *gates {
-	// A gate keeps its last slot for a consumer that has no other.
-	ruleSlots := min(cmp.Or(max(0, o.RuleConcurrency), o.MaxConcurrency)+1, maxRuleSlots)
+// newGates returns gates in which so many requests of clients may wait.
+func newGates(o *Options, m *metrics, maxQueued int) *gates {
+	rules := gateOptions{
+		// A gate keeps its last slot for a consumer that has no other.
+		slots:       min(cmp.Or(max(0, o.RuleConcurrency), o.MaxConcurrency)+1, maxRuleSlots),
+		queueLimits: newQueueLimits(o, o.shortQueue),
+	}
 	return &gates{
-		clients:    newGate(o.MaxConcurrency, o.MaxQueued, m),
-		rules:      newGate(ruleSlots, o.MaxQueued, m),
-		cheapRules: newGate(ruleSlots, o.MaxQueued, m),
+		clients:    newGate(gateOptions{slots: o.MaxConcurrency, queueLimits: newQueueLimits(o, maxQueued)}, m),
+		rules:      newGate(rules, m),
+		cheapRules: newGate(rules, m),
 	}
 }
 
-// enter waits for a slot, whose number is unique among all three gates. The caller must call leave once.
-func (gs *gates) enter(ctx context.Context) (slot int, leave func(), err error) {
+// withSmallSlot sets one slot of new gates aside for small queries of clients, unless it is the only one.
+func (gs *gates) withSmallSlot() *gates {
+	gs.clients.hasSmallSlot = gs.clients.slots > 1
+	return gs
+}
+
+// enter waits for a slot, whose number is unique among all three gates. The caller must call leave once. For interrupt, which may
+// be nil, see gate.enter.
+func (gs *gates) enter(ctx context.Context, interrupt func()) (slot int, leave func(), err error) {
 	g, first := gs.clients, 0
 	switch {
 	case leaf.IsForCheapRule(ctx):
@@ -34,7 +46,7 @@ func (gs *gates) enter(ctx context.Context) (slot int, leave func(), err error) 
 		g, first = gs.rules, gs.clients.slots
 	}
 
-	own, err := g.enter(ctx)
+	own, err := g.enter(ctx, interrupt)
 	if err != nil {
 		return 0, nil, err
 	}
@@ -49,4 +61,38 @@ func (gs *gates) running() int {
 
 func (gs *gates) queued() int64 {
 	return gs.clients.queued.Load() + gs.rules.queued.Load() + gs.cheapRules.queued.Load()
+}
+
+// Turn waits until a request that is not a query may run, for instance for label names or series. The returned context
+// has the time limit of a query. The caller must call done.
+func (e *Engine) Turn(ctx context.Context) (_ context.Context, done func(), err error) {
+	if err := e.checkLookup(ctx); err != nil {
+		return nil, nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, e.opts.Timeout)
+	_, leave, err := e.lookups.enter(ctx, nil)
+	if err != nil {
+		cancel()
+		return nil, nil, e.explain(err)
+	}
+	return ctx, func() {
+		cancel()
+		leave()
+	}, nil
+}
+
+// Queue waits until a request may run, or its context ends. The caller must call done.
+type Queue func(ctx context.Context) (done func(), err error)
+
+// NewQueue returns a queue for another kind of requests, which users share in the same way as that of queries. Any number
+// of requests may wait in it.
+func (e *Engine) NewQueue(slots int) Queue {
+	g := newGate(gateOptions{slots: slots, queueLimits: queueLimits{maxQueued: math.MaxInt32, maxQueuedBytes: unlimited}}, e.metrics)
+	return func(ctx context.Context) (func(), error) {
+		slot, err := g.enter(ctx, nil)
+		if err != nil {
+			return nil, err
+		}
+		return func() { g.leave(slot) }, nil
+	}
 }

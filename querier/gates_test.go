@@ -19,7 +19,7 @@ func TestRulesHaveTheirOwnGates(t *testing.T) {
 				ctx, cancel := context.WithTimeout(ctx, time.Second)
 				defer cancel()
 				for ; ; admitted++ {
-					slot, leave, err := g.enter(ctx)
+					slot, leave, err := g.enter(ctx, func() {})
 					if err != nil {
 						return admitted
 					}

@@ -26,6 +26,10 @@ type metrics struct {
 	slices   *prometheus.CounterVec
 	received prometheus.Counter
 
+	requeued, coalesced, blocked prometheus.Counter
+	// heldUp is recorded when a client's request is rejected, or has waited for long.
+	heldUp lastEvent
+
 	consumers *consumers
 }
 
@@ -74,6 +78,18 @@ func newMetrics(reg prometheus.Registerer, e *Engine) *metrics {
 			Name: "barograph_querier_restarts_total",
 			Help: "Times a query started again after waiting for memory that other requests held.",
 		}),
+		requeued: f.NewCounter(prometheus.CounterOpts{
+			Name: "barograph_querier_requeued_total",
+			Help: "Queries and requests of other nodes that queued again because they outlasted the slot for small queries.",
+		}),
+		coalesced: f.NewCounter(prometheus.CounterOpts{
+			Name: "barograph_querier_coalesced_queries_total",
+			Help: "Range queries that waited for an equal one before they checked the result cache.",
+		}),
+		blocked: f.NewCounter(prometheus.CounterOpts{
+			Name: "barograph_querier_blocked_requests_total",
+			Help: "Requests rejected or cancelled because of blocked_queries.",
+		}),
 		series: f.NewCounter(prometheus.CounterOpts{
 			Name: "barograph_querier_read_series_total",
 			Help: "Series that queries have read.",
@@ -109,4 +125,14 @@ func (m *metrics) observe(k queryKind, err error, took time.Duration) {
 	}
 	m.queries.WithLabelValues(string(k), result).Inc()
 	m.duration.WithLabelValues(string(k)).Observe(took.Seconds())
+}
+
+// countRejection counts a request that the queue or the memory had no room for. Its consumer may be nil.
+func (m *metrics) countRejection(c *consumer) {
+	if c != nil {
+		c.rejected.Inc()
+	}
+	if c == nil || !c.rules {
+		m.heldUp.record()
+	}
 }

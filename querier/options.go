@@ -1,6 +1,7 @@
 package querier
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -44,8 +45,12 @@ type Options struct {
 	// RuleConcurrency is how many rule groups the node evaluates at the same time. Their queries don't count towards
 	// MaxConcurrency. If it is 0, rules have as many slots as clients, and no memory is reserved for them.
 	RuleConcurrency int `yaml:"-"`
-	// MaxQueued is how many queries wait in the queue; more are rejected. Default 200.
-	MaxQueued int
+	// MaxQueued is how many queries wait in the queue; more are rejected. The default is a quarter of MaxConnections, and at least 200.
+	// For rules and for other nodes, which can ask another replica, it is 200.
+	MaxQueued  int
+	shortQueue int `yaml:"-"` // MaxQueued for rules and other nodes
+	// MaxConnections is the limit of the HTTP server.
+	MaxConnections int `yaml:"-"`
 
 	// MaxSamples is how many samples a query may hold at the same time. Default 50,000,000, or as many as fit into
 	// MaxQueryBytes.
@@ -168,6 +173,8 @@ func (o *Options) has(feature string) bool {
 	})
 }
 
+const defaultMaxQueued = 200
+
 // unlimited replaces negative limits.
 const unlimited = 1 << 62
 
@@ -208,8 +215,9 @@ func (o *Options) EnsureDefaults() {
 	if o.MaxConcurrency == 0 {
 		o.MaxConcurrency = min(max(2*runtime.GOMAXPROCS(0), 4), maxSlots)
 	}
+	o.shortQueue = cmp.Or(o.shortQueue, o.MaxQueued, defaultMaxQueued)
 	if o.MaxQueued == 0 {
-		o.MaxQueued = 200
+		o.MaxQueued = max(o.MaxConnections/4, defaultMaxQueued)
 	}
 	if o.LookbackDelta == 0 {
 		o.LookbackDelta = 5 * time.Minute

@@ -61,7 +61,7 @@ func (d *pushdown) compute(ctx context.Context, sel series.Selector, w way) (_ *
 		request: func() leaf.Request { return leaf.Request{Expr: d.expr, Encoded: w.request, Params: d.limited()} },
 		received: func(p *leaf.Partial) {
 			if p.Received > 0 {
-				d.source.account.samples.Add(p.NewSamples)
+				d.source.account.addSamples(p.NewSamples)
 			}
 			e.metrics.received.Add(float64(p.Received))
 			elsewhere += p.Elsewhere

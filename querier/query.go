@@ -86,16 +86,22 @@ func (q *query) exec(ctx context.Context, own *job) *promql.Result {
 func (q *query) admit(ctx context.Context, own *job) (leave func(), err error) {
 	e := q.engine
 	own.turn.Store(false)
-	slot, leaveGate, err := e.gate.enter(ctx)
+	var interrupt func()
+	if own.execution != nil {
+		interrupt = own.execution.interrupt
+	}
+	slot, leaveGate, err := e.gate.enter(ctx, interrupt)
 	q.waited = time.Since(own.began)
 	if err != nil {
 		return nil, e.explain(because(ctx, err))
 	}
 
 	own.turn.Store(true)
+	own.meter.enterSlot()
 	e.active.begin(slot, q.recorded(), time.Now())
 	return func() {
 		e.active.end(slot)
+		own.meter.leaveSlot()
 		leaveGate()
 	}, nil
 }

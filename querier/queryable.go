@@ -161,7 +161,7 @@ func (q *labelQuerier) hold(s chunk.Series, hints *promstorage.SelectHints, ms [
 			size = histogramBytes
 		}
 	}
-	q.account.samples.Add(int64(samples))
+	q.account.addSamples(int64(samples))
 	q.engine.metrics.series.Inc()
 	q.engine.metrics.bytes.Add(float64(bytes))
 	w := q.weight(ms)

@@ -31,6 +31,11 @@ type Asker struct {
 	Node placement.NodeID
 	// Rule is set for queries of rules, and for the requests that other nodes make for them.
 	Rule bool
+	// Person, Dashboard and Panel are what Grafana says about the request, and IP is the address that it first came from. None of
+	// them is verified.
+	Person, Dashboard, Panel, IP string
+	// HeaderBytes is the memory of the request's URL and headers.
+	HeaderBytes int64
 }
 
 type askerKey struct{}
@@ -57,7 +62,7 @@ func UserName(u *scope.User) string {
 	return cmp.Or(u.Owner(), u.Name)
 }
 
-// Running is a query that runs or waits for a slot or for memory, or a request of another node.
+// Running is a query that waits, runs or sends its result, or a request of another node.
 type Running struct {
 	// ID is unique in the cluster.
 	ID string
@@ -73,6 +78,10 @@ type Running struct {
 	Waiting bool
 	// Samples were read so far. Bytes are held at the moment.
 	Samples, Bytes int64
+	// Evaluated is the time for which it has held a slot.
+	Evaluated time.Duration
+	// Sending is set once it has its result.
+	Sending bool
 }
 
 // shownText is how many bytes of an expression are shown.
@@ -85,6 +94,9 @@ type running struct {
 		sync.Mutex
 		count uint64
 		all   []*job
+		// held is the last result of heldBytes.
+		held   int64
+		heldAt time.Time
 	}
 }
 
@@ -99,6 +111,9 @@ type job struct {
 	execution *execution // instead of an account
 	subject   atomic.Pointer[subject]
 	turn      atomic.Bool // It no longer waits.
+	sending   atomic.Bool // It has its result.
+	request   *Account    // of its HTTP request, or nil
+	meter     meter
 	stop      context.CancelCauseFunc
 }
 
@@ -163,37 +178,49 @@ func (j *job) show() Running {
 		}
 	}
 	shown.Query = excerpt.Head(shown.Query, shownText, "...")
-	if a := j.currentAccount(); a != nil {
-		shown.Samples, shown.Bytes = a.samples.Load(), a.held()
+
+	cost := j.meter.cost()
+	shown.Evaluated, shown.Samples, shown.Bytes, shown.Sending = cost.Evaluated, cost.Samples, j.held(), j.sending.Load()
+	if j.account != nil {
+		shown.Samples = j.account.samples.Load()
 	}
 	return shown
 }
 
-// currentAccount returns the account of what the job evaluates, or nil.
-func (j *job) currentAccount() *Account {
+func (j *job) held() int64 {
 	if j.execution != nil {
-		return j.execution.current.Load()
+		return j.execution.held.Load()
 	}
-	return j.account
+	return j.account.held()
 }
 
-// heldBytes returns the memory of all jobs. Results that are being sent to clients are not part of it.
-func (r *running) heldBytes() (bytes int64) {
+// heldBytes returns the memory of all jobs, without the results that are being sent to clients. Each query on the waitlist asks
+// for it, so the sum is kept for a moment.
+func (r *running) heldBytes() int64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if time.Since(r.mu.heldAt) < memoryPollInterval {
+		return r.mu.held
+	}
+
+	r.mu.held, r.mu.heldAt = 0, time.Now()
 	for _, j := range r.mu.all {
-		if a := j.currentAccount(); a != nil {
-			bytes += a.held()
+		if !j.sending.Load() {
+			r.mu.held += j.held()
 		}
 	}
-	return bytes
+	return r.mu.held
 }
 
-// Running returns all running and waiting queries of this node, the oldest first.
+func (r *running) jobs() []*job {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.Clone(r.mu.all)
+}
+
+// Running returns all queries of this node that are in progress, the oldest first.
 func (e *Engine) Running() []Running {
-	e.running.mu.Lock()
-	all := slices.Clone(e.running.mu.all)
-	e.running.mu.Unlock()
+	all := e.running.jobs()
 	shown := make([]Running, len(all))
 	for i, j := range all {
 		shown[i] = j.show()
@@ -210,7 +237,7 @@ func (e *EndedError) Error() string {
 	return fmt.Sprintf("the query was ended on request after %s (err-barograph-query-ended)", e.After.Round(time.Millisecond))
 }
 
-// End cancels a running or waiting query of this node. It returns false if there is none with this ID.
+// End cancels a query of this node, or aborts its response. It returns false if there is none with this ID.
 func (e *Engine) End(id string) bool {
 	e.running.mu.Lock()
 	defer e.running.mu.Unlock()
@@ -222,5 +249,8 @@ func (e *Engine) End(id string) bool {
 	after := time.Since(j.began)
 	e.opts.Logger.Info("Query ended on request", "query", j.show().Query, "client", j.asker.Client, "rule", j.asker.Rule, "after", after)
 	j.stop(&Error{Kind: Canceled, Err: &EndedError{After: after}})
+	if j.sending.Load() && j.request != nil && j.request.abort != nil {
+		j.request.abort()
+	}
 	return true
 }

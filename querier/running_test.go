@@ -41,7 +41,7 @@ func TestRunning(t *testing.T) {
 	window := Window{Start: unix(0), End: unix(600), Step: time.Minute}
 	go ask("up", Asker{Client: "192.0.2.1:3000"}, window)
 	<-begun
-	_, leave, err := e.gate.enter(AskedBy(t.Context(), Asker{Rule: true})) // Rules have a slot of their own.
+	_, leave, err := e.gate.enter(AskedBy(t.Context(), Asker{Rule: true}), nil) // Rules have a slot of their own.
 	require.NoError(t, err)
 	defer leave()
 	go ask("down", Asker{Rule: true}, window)

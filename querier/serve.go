@@ -40,14 +40,22 @@ func (s serving) Admit(ctx context.Context) (context.Context, *wire.Admission, e
 	e := s.engine
 	own := &job{began: time.Now(), account: e.account(ctx)}
 	ctx = e.running.enter(ctx, own)
-	_, leave, err := s.queue.enter(ctx)
+	var interrupt func()
+	if !wire.IsRequeued(ctx) {
+		interrupt = func() { own.stop(wire.ErrRequeued) }
+	}
+	_, leave, err := s.queue.enter(ctx, interrupt)
 	if err != nil {
 		e.running.leave(own)
 		return ctx, nil, e.explain(because(ctx, err))
 	}
 	own.turn.Store(true)
 	account := own.account
-	worked := sync.OnceFunc(leave)
+	own.meter.enterSlot()
+	worked := sync.OnceFunc(func() {
+		own.meter.leaveSlot()
+		leave()
+	})
 	return ctx, &wire.Admission{
 		Take:     func(n int64) error { return account.Take(n, servedName) },
 		Matchers: e.compiler(own),

@@ -144,7 +144,6 @@ func (s *slicedRange) begin(ctx context.Context, opts QueryOptions, build builde
 	q.Stats().Timers.TimerGroup = s.joined.stats.Timers.TimerGroup
 
 	q.source.account.earlier = s.joined.account
-	q.source.account.samples.Store(s.joined.stats.Samples.SamplesRead)
 	if e.onSlice != nil {
 		e.onSlice()
 	}

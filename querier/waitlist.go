@@ -3,12 +3,13 @@ package querier
 import (
 	"context"
 	"slices"
+	"sort"
 	"sync"
 	"sync/atomic"
 	"time"
 )
 
-// waitlist has the queries that have run out of shared memory, until they end: those of cheap rule groups first, then
+// waitlist has the queries that have run out of the node's or their user's memory, until they end: those of cheap rule groups first, then
 // those of other rules, and then the oldest.
 //
 // Queries that waited while holding memory or a slot could block each other, so they release everything and start again. That
@@ -18,8 +19,10 @@ import (
 //
 // A claim is not held memory. It does not affect small queries, nor requests that cannot wait, such as those of other nodes.
 type waitlist struct {
-	// maxLength does not apply to rules, whose number the ruler limits.
-	maxLength int
+	// The limits do not apply to rules, whose number the ruler bounds.
+	queueLimits
+	// shareBytes is the most memory that one user can hold.
+	shareBytes int64
 	// smallBytes is how much a query may take regardless of claims.
 	smallBytes int64
 	// length lets queries skip the lock while the list is empty.
@@ -37,12 +40,18 @@ const (
 	// memoryPollInterval is how often a waiting query looks for room. Polling keeps locks out of the release of memory, and
 	// limits the rate of restarts.
 	memoryPollInterval = 20 * time.Millisecond
+	// pollersPerInterval is how many places further back in the list a query polls at a longer interval.
+	pollersPerInterval = 32
 	// claimInterval is how long a query waits for its whole claim, and how often it reviews the claim afterwards.
 	claimInterval = time.Second
 )
 
 func newWaitlist(o *Options) *waitlist {
-	return &waitlist{maxLength: o.MaxQueued, smallBytes: o.MaxBytes / smallShare / int64(o.MaxConcurrency)}
+	return &waitlist{
+		queueLimits: newQueueLimits(o, o.MaxQueued),
+		shareBytes:  (o.MaxBytes - reserveOf(o)) / (shareRatio + 1) * shareRatio,
+		smallBytes:  o.MaxBytes / smallShare / int64(o.MaxConcurrency),
+	}
 }
 
 // outranks reports whether x gets memory before another query.
@@ -57,37 +66,39 @@ func (x *execution) outranks(other *execution) bool {
 }
 
 // join adds a query unless it is on the list. It returns false if the list, or the user's share of it, is full.
-func (w *waitlist) join(x *execution) bool {
-	if x.restarted {
+func (w *waitlist) join(x *execution, bytes int64) bool {
+	if x.waitlisted {
 		return true
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
-	place, own := 0, int64(0)
+	place := 0
+	var own, all queueUsage
 	for _, other := range w.mu.queries {
 		if other.outranks(x) {
 			place++
 		}
-		if x.consumer != nil && other.consumer == x.consumer {
-			own++
+		all.requests++
+		all.bytes += other.waitingBytes
+		if other.consumer == x.consumer {
+			own.requests++
+			own.bytes += other.waitingBytes
 		}
 	}
-	left := int64(w.maxLength - len(w.mu.queries))
-	full := left <= 0 || own > 0 && !withinShare(own+1, left-1)
-	if full && !x.job.asker.Rule {
+	if !x.job.asker.Rule && w.exceeded(x.consumer, own, all, bytes) != "" {
 		return false
 	}
 
 	w.mu.queries = slices.Insert(w.mu.queries, place, x)
 	w.length.Add(1)
-	x.restarted = true
+	x.waitlisted, x.waitingBytes = true, bytes
 	return true
 }
 
 // leave removes a query if it is on the list.
 func (w *waitlist) leave(x *execution) {
-	if !x.restarted {
+	if !x.waitlisted {
 		return
 	}
 	w.mu.Lock()
@@ -103,15 +114,33 @@ func (w *waitlist) allows(x *execution, held, free int64) bool {
 	}
 	w.mu.RLock()
 	defer w.mu.RUnlock()
+
+	// A user may wait for far more than it can ever hold. Towards others, its claims count only up to its share.
+	claimed := map[*consumer]int64{}
 	for _, other := range w.mu.queries {
 		if free < 0 || !other.outranks(x) {
 			break
 		}
-		if open := other.claim.Load() - other.held.Load(); open > 0 {
-			free -= other.consumer.roomFor(open)
+		open, c := other.claim.Load()-other.held.Load(), other.consumer
+		switch {
+		case open <= 0:
+		case c == nil || c.rules || c == x.consumer:
+			free -= c.roomFor(open)
+		default:
+			open = min(open, max(0, w.shareBytes-c.bytes.Load()-claimed[c]))
+			claimed[c] += open
+			free -= open
 		}
 	}
 	return free >= 0
+}
+
+// pollInterval returns how often a query on the list looks for room. Thousands may wait, of which only the first can find any.
+func (w *waitlist) pollInterval(x *execution) time.Duration {
+	w.mu.RLock()
+	defer w.mu.RUnlock()
+	place := sort.Search(len(w.mu.queries), func(i int) bool { return !w.mu.queries[i].outranks(x) })
+	return memoryPollInterval * time.Duration(1+place/pollersPerInterval)
 }
 
 // awaitMemory waits until a query that needs at least so many bytes can start again. It returns false if the query can never
@@ -123,7 +152,7 @@ func (e *Engine) awaitMemory(ctx context.Context, x *execution, need int64) bool
 	if request := AccountOf(ctx); request != nil {
 		alone += request.used.Load()
 	}
-	if !x.consumer.fits(alone, limit) || !p.waitlist.join(x) {
+	if !x.consumer.fits(alone, limit) || !p.waitlist.join(x, waitingBytes(ctx, x)) {
 		return false
 	}
 	x.job.turn.Store(false)
@@ -148,6 +177,8 @@ func (e *Engine) awaitMemory(ctx context.Context, x *execution, need int64) bool
 				x.claim.Store(claim)
 				return true
 			}
+			p.shortage.record()
+			poll.Reset(p.waitlist.pollInterval(x))
 
 		case <-review.C:
 			// The claim is a guess, and that much may never be free.

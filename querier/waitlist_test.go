@@ -179,17 +179,15 @@ func TestQueriesThatDoNotWaitForMemory(t *testing.T) {
 	for name, tc := range map[string]struct {
 		user      *scope.User
 		rule      bool
-		held      int64
 		megabytes int
 		text      string
 	}{
 		"larger than the memory":         {megabytes: 110, text: "all queries of this node"},
 		"larger than the share of rules": {rule: true, megabytes: 80, text: "all queries of this node"},
-		"beyond the share of its user":   {user: &scope.User{Name: "a"}, held: 20, megabytes: 70, text: "this user"},
+		"beyond the share of its user":   {user: &scope.User{Name: "a"}, megabytes: 80, text: "this user"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			onTightNode(t, Options{}, func(t *testing.T, n *tightNode) {
-				defer n.hold(tc.held)()
 				began := time.Now()
 				err := <-n.start(AskedBy(scope.WithUser(t.Context(), tc.user), Asker{Rule: tc.rule}), tc.megabytes)
 				requireLimit(t, err, TooMany, limitBytes)
@@ -199,6 +197,26 @@ func TestQueriesThatDoNotWaitForMemory(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestQueriesWaitForTheMemoryOfTheirUser(t *testing.T) {
+	onTightNode(t, Options{MaxQueryBytes: 50 * megabyte}, func(t *testing.T, n *tightNode) {
+		as := func(name string) context.Context { return scope.WithUser(t.Context(), &scope.User{Name: name}) }
+		var all []<-chan error
+		for range 30 {
+			all = append(all, n.start(as("grafana"), 45))
+		}
+		time.Sleep(3 * time.Second)
+
+		began := time.Now()
+		require.NoError(t, <-n.start(as("other"), 10))
+		require.Equal(t, 10*megabyteTime, time.Since(began), "the claims of one user hold up no other")
+		require.Empty(t, all[len(all)-1])
+		for _, done := range all {
+			require.NoError(t, <-done)
+		}
+		require.Positive(t, n.restarts())
+	})
 }
 
 func TestWorkForAnotherNodeNeverWaits(t *testing.T) {

@@ -55,8 +55,9 @@ const (
 	CompressedForwarding = Release060
 	ZonalScraping        = Release060 // The label __zone__ chooses among the scrapers of a target.
 
-	RuleFileVotes = Release070 // the gossip key rules.files, which only the node that publishes it must support
-	CheapRules    = Release070 // Requests say whether they come from a cheap rule group.
+	RuleFileVotes   = Release070 // the gossip key rules.files, which only the node that publishes it must support
+	CheapRules      = Release070 // Requests say whether they come from a cheap rule group.
+	ChangesByMetric = Release070 // Requests for changes name the metrics of the query.
 
 	// Recorded is the first version that is committed to Raft, and Inferred the last one that takes effect without that.
 	Recorded = Release050

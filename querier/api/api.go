@@ -35,42 +35,23 @@ func New(opts Options) (*API, error) {
 	}, nil
 }
 
-// recorder records the status of a response.
-type recorder struct {
-	http.ResponseWriter
-	status int // 0 until the header is written
-}
-
-func (w *recorder) WriteHeader(status int) {
-	if w.status == 0 {
-		w.status = status
-	}
-	w.ResponseWriter.WriteHeader(status)
-}
-
-func (w *recorder) Write(p []byte) (int, error) {
-	if w.status == 0 {
-		w.status = http.StatusOK
-	}
-	return w.ResponseWriter.Write(p)
-}
-
-// Unwrap lets http.ResponseController flush.
-func (w *recorder) Unwrap() http.ResponseWriter { return w.ResponseWriter }
-
 // edge wraps every handler: it keeps metrics, rejects requests that are not allowed, and turns a panic into an error
 // response.
 func (a *API) edge(name string, flags flag, next http.Handler) http.Handler {
 	inFlight := a.metrics.inFlight.WithLabelValues(name)
 	return http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
 		start := time.Now()
-		w := &recorder{ResponseWriter: rw}
+		ctx, account := a.opts.Engine.Account(r.Context())
+		defer account.Close()
+		w := &recorder{ResponseWriter: rw, account: account, stalls: a.metrics.stalled}
+		account.OnAbort(w.abort)
+
 		inFlight.Inc()
 		defer func() {
 			cut := a.recovered(w, r, recover())
 			inFlight.Dec()
 			a.metrics.observe(name, w.status, start)
-			if cut {
+			if cut || w.isAborted() {
 				panic(http.ErrAbortHandler)
 			}
 		}()
@@ -78,15 +59,8 @@ func (a *API) edge(name string, flags flag, next http.Handler) http.Handler {
 			a.respondError(w, r, err)
 			return
 		}
-		ctx, account := a.opts.Engine.Account(r.Context())
-		defer account.Close()
 		next.ServeHTTP(w, r.WithContext(querier.AskedBy(ctx, AskerOf(r))))
 	})
-}
-
-// AskerOf describes the client of a request for the query log and the list of running queries.
-func AskerOf(r *http.Request) querier.Asker {
-	return querier.Asker{Client: client(r), Method: r.Method, Path: r.URL.Path}
 }
 
 // recovered handles a panic p of a handler. If the response has begun, it returns true, and the connection must be cut:

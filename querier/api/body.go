@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/klauspost/compress/gzip"
 )
@@ -19,8 +18,6 @@ const (
 	// zipBytes is the least that is worth compressing. TCP sends less than that at once anyway, in the ten packets that
 	// need no acknowledgement.
 	zipBytes = 14 << 10
-	// sendTimeout is how long a client may take to receive spillBytes, or a frame of a stream.
-	sendTimeout = time.Minute
 	// keepBytes is the largest buffer that is reused.
 	keepBytes = 1 << 20
 )
@@ -122,7 +119,6 @@ func (b *body) send(last bool) {
 		b.header(last, len(out))
 	}
 	if b.err == nil && len(out) > 0 {
-		hurry(b.w)
 		_, b.err = b.w.Write(out)
 	}
 	b.zipped.Reset()
@@ -135,12 +131,6 @@ func (b *body) compress() {
 	}
 	b.gz = b.zipper.Get().(*gzip.Writer)
 	b.gz.Reset(&b.zipped)
-}
-
-// hurry sets a deadline for the next write, since a response holds the query's memory until its last byte is sent.
-// Connections without deadlines are left alone.
-func hurry(w http.ResponseWriter) {
-	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(sendTimeout))
 }
 
 func (b *body) header(last bool, length int) {

@@ -12,8 +12,9 @@ import (
 )
 
 const (
-	runningMethod  = "query.Running"
-	endQueryMethod = "query.End"
+	runningMethod   = "query.Running"
+	expensiveMethod = "query.Expensive"
+	endQueryMethod  = "query.End"
 	// runningTimeout is short, since the client should see the queries of healthy nodes at once.
 	runningTimeout  = time.Second
 	endQueryTimeout = 5 * time.Second
@@ -34,6 +35,7 @@ func NewClusterQueries(p peers.Peers, engine *querier.Engine) *ClusterQueries {
 	c := &ClusterQueries{p, engine}
 	peers.HandleList(p, runningMethod, func(struct{}) ([]RunningQuery, error) { return c.local(), nil })
 	peers.HandleList(p, endQueryMethod, func(r endRequest) ([]bool, error) { return []bool{engine.End(r.ID)}, nil })
+	peers.HandleList(p, expensiveMethod, func(users []string) ([]querier.Expensive, error) { return engine.Expensive(users...), nil })
 	return c
 }
 
@@ -58,6 +60,14 @@ func (c *ClusterQueries) Running(ctx context.Context) ([]RunningQuery, error) {
 	all = append(all, remote...)
 	slices.SortStableFunc(all, func(a, b RunningQuery) int { return cmp.Compare(b.Duration, a.Duration) })
 	return all, err
+}
+
+// Expensive is Options.Expensive.
+func (c *ClusterQueries) Expensive(ctx context.Context, users []string) ([]querier.Expensive, error) {
+	ctx, cancel := context.WithTimeout(ctx, runningTimeout)
+	defer cancel()
+	remote, err := peers.GatherList[querier.Expensive](ctx, c.peers, expensiveMethod, users)
+	return append(remote, c.engine.Expensive(users...)...), err
 }
 
 // End is Admin.EndQuery.

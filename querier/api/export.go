@@ -69,7 +69,6 @@ func (a *API) exportTo(w http.ResponseWriter, r *http.Request) error {
 		header.Set(MissingHeader, fmt.Sprintf("%.500s", warnings[0]))
 	}
 	for part := range slices.Chunk(body, spillBytes) {
-		hurry(w)
 		if _, err := w.Write(part); err != nil {
 			a.metrics.dropped.Inc()
 			break

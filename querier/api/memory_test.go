@@ -22,7 +22,7 @@ func TestMemoryLimits(t *testing.T) {
 		"series":          s.post(t, "POST", "/api/v1/series?match[]="+every),
 		"labels":          s.post(t, "POST", "/api/v1/labels?match[]="+long),
 		"text":            s.post(t, "POST", "/api/v1/parse_query?query="+long),
-		"form":            s.post(t, "POST", "/api/v1/query?query=1&unused="+strings.Repeat("x", 2000)),
+		"form":            s.post(t, "POST", "/api/v1/query?query=1&unused="+strings.Repeat("x", 16<<10+2000)), // 16 KiB are free.
 		"remote read":     s.read(t, &prompb.ReadRequest{Queries: []*prompb.Query{readQuery(0, 1e6, &prompb.LabelMatcher{Type: prompb.LabelMatcher_NEQ, Name: "__name__"})}}),
 		"streamed read":   s.read(t, &prompb.ReadRequest{AcceptedResponseTypes: streamed, Queries: []*prompb.Query{readQuery(0, 1e6, &prompb.LabelMatcher{Type: prompb.LabelMatcher_NEQ, Name: "__name__"})}}),
 		"message of read": s.readRaw(t, make([]byte, 2000)),

@@ -15,6 +15,7 @@ type metrics struct {
 	panics   prometheus.Counter
 	readWait prometheus.Histogram
 	readBusy prometheus.Gauge
+	stalled  prometheus.Counter
 	dropped  prometheus.Counter
 }
 
@@ -42,13 +43,17 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 			Name: "barograph_http_remote_reads_running",
 			Help: "Remote-read requests in progress.",
 		}),
+		stalled: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "barograph_http_stalled_responses_total",
+			Help: "Responses aborted because their clients had stopped reading while other requests lacked memory.",
+		}),
 		dropped: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "barograph_http_aborted_answers_total",
 			Help: "Responses cut off after their header was sent, because the client disconnected or reading failed.",
 		}),
 	}
 	if reg != nil {
-		reg.MustRegister(m.duration, m.inFlight, m.panics, m.readWait, m.readBusy, m.dropped)
+		reg.MustRegister(m.duration, m.inFlight, m.panics, m.readWait, m.readBusy, m.dropped, m.stalled)
 	}
 	return m
 }

@@ -63,6 +63,8 @@ type Options struct {
 	Regions func(names string, incomplete bool) (Regions, error)
 	// Running returns the queries of all nodes, the longest first, and an error that names nodes which did not answer.
 	Running func(context.Context) ([]RunningQuery, error)
+	// Expensive is the same for the results of querier.Engine.Expensive, in any order.
+	Expensive func(ctx context.Context, users []string) ([]querier.Expensive, error)
 
 	// OnRead is called with what a request reads, except for the queries that the Engine reports itself; may be nil.
 	OnRead func(context.Context, []selectors.Read)

@@ -88,7 +88,6 @@ func (a *API) readSamples(ctx context.Context, w http.ResponseWriter, queries []
 	w.Header().Set("Content-Type", "application/x-protobuf")
 	w.Header().Set("Content-Encoding", "snappy")
 	for part := range slices.Chunk(snappy.Encode(nil, plain), spillBytes) {
-		hurry(w)
 		if _, err := w.Write(part); err != nil {
 			a.metrics.dropped.Inc()
 			break

@@ -24,7 +24,7 @@ type readLimits struct {
 
 // readBody returns the compressed request.
 func readBody(w http.ResponseWriter, r *http.Request, limit int) ([]byte, error) {
-	body, err := io.ReadAll(&accountedBody{http.MaxBytesReader(w, r.Body, int64(limit)), querier.AccountOf(r.Context())})
+	body, err := io.ReadAll(&accountedBody{ReadCloser: http.MaxBytesReader(w, r.Body, int64(limit)), account: querier.AccountOf(r.Context())})
 	if err != nil {
 		return nil, failf(badData, "read request: %w", err)
 	}

@@ -41,7 +41,6 @@ func (f *frameWriter) write(msg *prompb.ChunkedReadResponse) error {
 	}
 	binary.BigEndian.PutUint32(f.buf[from-crc32.Size:], crc32.Checksum(f.buf[from:], castagnoli))
 	f.begun = true
-	hurry(f.w)
 	_, err := f.w.Write(f.buf)
 	return err
 }

@@ -40,7 +40,7 @@ type request struct {
 // newRequest reads the parameters, from at most maxBytes of body.
 func newRequest(w http.ResponseWriter, r *http.Request, maxBytes int64) (request, error) {
 	if r.Body != nil {
-		r.Body = &accountedBody{http.MaxBytesReader(w, r.Body, maxBytes), querier.AccountOf(r.Context())}
+		r.Body = &accountedBody{ReadCloser: http.MaxBytesReader(w, r.Body, maxBytes), account: querier.AccountOf(r.Context()), free: freeFormBytes}
 	}
 	err := r.ParseForm()
 	if err == nil {
@@ -55,17 +55,26 @@ func newRequest(w http.ResponseWriter, r *http.Request, maxBytes int64) (request
 	return request{Request: r, form: r.Form}, nil
 }
 
+// freeFormBytes is how much of a form any request may have. When memory is short, a query must get as far as waiting for it.
+const freeFormBytes = 16 << 10
+
 // accountedBody takes memory for each byte that is read, including copies and parameters.
 type accountedBody struct {
 	io.ReadCloser
 	account *querier.Account
+	free    int // how many more bytes take no memory
 }
 
 // Read reads from the body.
 func (b *accountedBody) Read(p []byte) (int, error) {
 	const copies = 4
 	n, err := b.ReadCloser.Read(p)
-	if takeErr := b.account.Take(copies*int64(n), "the request's body"); takeErr != nil {
+	charged := n - b.free
+	b.free = max(0, b.free-n)
+	if charged <= 0 {
+		return n, err
+	}
+	if takeErr := b.account.Take(copies*int64(charged), "the request's body"); takeErr != nil {
 		return n, takeErr
 	}
 	return n, err

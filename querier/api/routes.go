@@ -68,6 +68,7 @@ var endpoints = []endpoint{
 	{"status_walreplay", "/api/v1/status/walreplay", "G", (*API).statusWALReplay, early},
 	{"status_self_metrics", "/api/v1/status/self_metrics", "G", (*API).selfMetrics, early},
 	{"active_queries", "/api/v1/status/active_queries", "G", (*API).activeQueries, early},
+	{"expensive_queries", "/api/v1/status/expensive_queries", "G", (*API).expensiveQueries, early},
 	{"features", "/api/v1/features", "G", (*API).features, early},
 	{"notifications", "/api/v1/notifications", "G", (*API).notifications, early},
 	{"notifications_live", "/api/v1/notifications/live", "G", (*API).notificationsLive, early},

@@ -3,13 +3,11 @@ package api
 import (
 	"context"
 	"errors"
-	"net/http"
 	"slices"
 	"time"
 
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/querier/explain"
-	"github.com/barograph-db/barograph/storage/excerpt"
 	"github.com/barograph-db/barograph/storage/scope"
 )
 
@@ -34,6 +32,13 @@ type RunningQuery struct {
 	Rule   bool   `json:"rule"`
 	// User has sent the query, or owns the rule.
 	User string `json:"user,omitempty"`
+	// Person, Dashboard and Panel are from Grafana's headers.
+	Person    string `json:"person,omitempty"`
+	Dashboard string `json:"dashboard,omitempty"`
+	Panel     string `json:"panel,omitempty"`
+	// Evaluated is the part of Duration in which it has held a slot. Sending is set while its client reads the result.
+	Evaluated explain.Seconds `json:"evaluated"`
+	Sending   bool            `json:"sending"`
 }
 
 // NewRunningQuery converts a running query of a node.
@@ -42,6 +47,7 @@ func NewRunningQuery(r querier.Running, node string, now time.Time) RunningQuery
 		ID: r.ID, Node: node, Query: r.Query, Step: explain.Seconds(r.Step),
 		Began: explain.Time(r.Began.UnixMilli()), Duration: explain.Seconds(now.Sub(r.Began)),
 		Waiting: r.Waiting, Samples: r.Samples, Bytes: r.Bytes, Client: r.Client, Rule: r.Rule, User: r.User,
+		Person: r.Person, Dashboard: r.Dashboard, Panel: r.Panel, Evaluated: explain.Seconds(r.Evaluated), Sending: r.Sending,
 	}
 	if !r.Start.IsZero() { // The times of another node's request are unknown until it runs.
 		q.Start, q.End = explain.Time(r.Start.UnixMilli()), explain.Time(r.End.UnixMilli())
@@ -49,13 +55,10 @@ func NewRunningQuery(r querier.Running, node string, now time.Time) RunningQuery
 	return q
 }
 
-// client returns the client's address, and the one that a proxy names.
-func client(r *http.Request) string {
-	const longest = 256
-	if by := r.Header.Get("X-Forwarded-For"); by != "" {
-		return r.RemoteAddr + " for " + excerpt.Head(by, longest, "")
-	}
-	return r.RemoteAddr
+// ownNames returns the names under which the queries of a user with a scope are listed.
+func ownNames(ctx context.Context) []string {
+	user := scope.UserOf(ctx)
+	return append(user.Owners(), querier.UserName(user))
 }
 
 var errNodesSilent = errors.New("some nodes did not answer, so their queries are not listed")
@@ -66,8 +69,7 @@ func (a *API) running(ctx context.Context) ([]RunningQuery, error) {
 	if scope.Of(ctx) == nil {
 		return all, err
 	}
-	user := scope.UserOf(ctx)
-	names := append(user.Owners(), querier.UserName(user))
+	names := ownNames(ctx)
 	var own []RunningQuery
 	for _, q := range all {
 		if q.User != "" && slices.Contains(names, q.User) {

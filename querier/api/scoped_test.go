@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"testing"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/prometheus/prometheus/prompb"
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/querier/api"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/scope"
@@ -80,6 +82,15 @@ func TestScopedStatus(t *testing.T) {
 				{ID: "1", User: "shop", Query: "mine", Node: "secret", Client: "secret"}, {ID: "2", User: "bank", Query: "secret"}, {ID: "3", Query: "secret"},
 			}, errors.New("node secret did not answer")
 		}
+		o.Expensive = func(_ context.Context, users []string) ([]querier.Expensive, error) {
+			all := []querier.Expensive{
+				{QueryKey: querier.QueryKey{User: "shop", Query: "mine", IP: "secret"}}, {QueryKey: querier.QueryKey{User: "bank", Query: "secret"}},
+			}
+			if len(users) > 0 {
+				all = slices.DeleteFunc(all, func(x querier.Expensive) bool { return !slices.Contains(users, x.User) })
+			}
+			return all, errors.New("node secret did not answer")
+		}
 		o.Admin.EndQuery = func(_ context.Context, id string) (bool, error) {
 			ended = append(ended, id)
 			return true, nil
@@ -95,6 +106,7 @@ func TestScopedStatus(t *testing.T) {
 	}
 	concealed("/api/v1/status/tsdb", http.StatusOK)
 	require.Contains(t, concealed("/api/v1/status/active_queries", http.StatusOK), `"query":"mine"`)
+	require.Contains(t, concealed("/api/v1/status/expensive_queries", http.StatusOK), `"query":"mine"`)
 	for id, want := range map[string]int{"1": http.StatusNoContent, "2": http.StatusNotFound} {
 		code, _ := s.as(t, shopUser, http.MethodPost, "/api/v1/admin/queries/end?id="+id, nil)
 		require.Equal(t, want, code)

@@ -77,7 +77,7 @@ func newBlock(k *Key, c Computed) *block {
 		b.series = append(b.series, col)
 	}
 	if len(c.Notes) > 0 {
-		b.notes = []note{{c.Steps, maps.Clone(c.Notes), c.First + c.Len()/100}}
+		b.notes = []note{{c.Steps, snapshotNotes(c.Notes, k.Text), c.First + c.Len()/100}}
 	}
 	b.weigh()
 	return b

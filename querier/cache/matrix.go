@@ -23,6 +23,8 @@ func (e *Entry) Matrix(k *Key, want Steps, take func(int64) error) (promql.Matri
 			}
 		}
 	}
+	unshareNotes(notes)
+
 	d := drawing{key: k, parts: parts}
 	rows(parts, d.measure)
 	if err := take(d.bytes()); err != nil {

@@ -111,6 +111,7 @@ func (c *Cluster) reach(from int, n plan.Node) (leaf.Node, error) {
 	})
 	remote.ReadsMarks = func() bool { return true }
 	remote.ReadsCheapMarks = remote.ReadsMarks
+	remote.FiltersChanges = remote.ReadsMarks
 	remote.ServesCopies = func() bool { return true }
 	return remote, nil
 }
@@ -137,6 +138,18 @@ func place(id placement.NodeID) int { return int(id[len(id)-1]) - 1 }
 func (c *Cluster) Holds(node int, ls series.Labels) bool {
 	return c.placement.Holds(ls.Fingerprint().Shard(c.placement.Bits), nodeID(node))
 }
+
+// Move replaces a replica of a shard in the placement. The caller must copy its samples first. No query may be running.
+func (c *Cluster) Move(shard series.Shard, from, to int) {
+	c.Wait()
+	replicas := c.placement.Shards[shard]
+	replicas[slices.IndexFunc(replicas, func(r placement.Replica) bool { return r.Node == nodeID(from) })].Node = nodeID(to)
+	slices.SortFunc(replicas, func(a, b placement.Replica) int { return a.Node.Compare(b.Node) })
+	c.placement.Epoch++
+}
+
+// ShardBits returns the number of bits in the number of a shard.
+func (c *Cluster) ShardBits() uint8 { return c.placement.Bits }
 
 // Ask makes the engines query the nodes of another cluster with the same data.
 func (c *Cluster) Ask(other *Cluster) { c.networks = other.networks }

@@ -115,6 +115,7 @@ var table = []row{
 	{MainPort, "GET POST", "/api/v1/status/usage", Read, Reads, scoped | api},
 	{MainPort, "GET POST", "/api/v1/status/empty", Read, Reads, scoped | api},
 	{MainPort, "GET", "/api/v1/status/active_queries", Read, Reads, scoped | api},
+	{MainPort, "GET", "/api/v1/status/expensive_queries", Read, Reads, scoped | api},
 	{MainPort, "GET", "/api/v1/status/overview", Read, Reads, scoped | inJSON},
 	{MainPort, "GET", "/api/v1/pushed_groups", Read, Reads, scoped | inJSON},
 	{MainPort, "GET", "/api/v1/pushed_groups/series", Read, Reads, scoped | inJSON},

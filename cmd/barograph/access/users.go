@@ -298,6 +298,12 @@ func (u *Users) byOwner(owner string, roles Roles) (*scope.User, bool) {
 	return user, user != nil
 }
 
+// Has reports whether a user exists, or a tenant in the form user/tenant.
+func (u *Users) Has(name string) bool {
+	_, ok := u.ByOwner(name)
+	return ok || u != nil && (u.byName[name] != nil || name == Anonymous && u.anonymous != nil)
+}
+
 // Limited implements scope.Directory.
 func (u *Users) Limited() []*scope.User {
 	if u == nil {

@@ -26,6 +26,8 @@ type Barograph struct {
 	Web        Web              `yaml:"web"`
 	UI         UI               `yaml:"ui,omitempty"`
 	Problems   Problems         `yaml:"problems,omitempty"`
+	// BlockedQueries are rejected. A reload changes them.
+	BlockedQueries []querier.Block `yaml:"blocked_queries,omitempty"`
 	// RegionLabel names the region of each series in answers over several regions; default region. A reload changes it.
 	RegionLabel string `yaml:"region_label,omitempty"`
 	// Regions are other regions that this node may ask. A reload changes them.
@@ -172,7 +174,8 @@ type Query struct {
 	// MaxConcurrency is the most queries that run at one time; default twice the cores, and at least
 	// 4. --query.max-concurrency wins.
 	MaxConcurrency int `yaml:"max_concurrency,omitempty"`
-	// MaxQueued is the most queries that wait for their turn; more are refused. Default 200.
+	// MaxQueued is the most queries that wait for their turn; more are refused. Default a quarter of the connection
+	// limit, and at least 200.
 	MaxQueued int `yaml:"max_queued,omitempty"`
 	// LookbackDelta is how far back an instant selector looks for a sample; default 5m.
 	// --query.lookback-delta wins.
@@ -327,6 +330,11 @@ func (b *Barograph) Validate() error {
 	}
 	if err := queries.Validate(); err != nil {
 		errs = append(errs, fmt.Errorf("barograph.%w", err))
+	}
+	for i, block := range b.BlockedQueries {
+		if err := block.Validate(); err != nil {
+			errs = append(errs, fmt.Errorf("barograph.blocked_queries, entry %d: %w", i+1, err))
+		}
 	}
 	pairs := b.HA.Options()
 	pairs.EnsureDefaults()

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 
 	"github.com/barograph-db/barograph/ruler/rules"
 )
@@ -20,6 +21,11 @@ func (f *File) warnings() (all []string) {
 	}
 	if len(f.Barograph.GlobalRules) > 0 && len(f.regions) == 0 {
 		all = append(all, globalRulesKey+" is set without barograph.regions, so global rules read only this region")
+	}
+	for i, block := range f.Barograph.BlockedQueries {
+		if user := strings.TrimSpace(block.User); user != "" && !f.users.Has(user) {
+			all = append(all, fmt.Sprintf("barograph.blocked_queries, entry %d: it blocks nothing, since barograph.access has no user %q", i+1, user))
+		}
 	}
 	return slices.Concat(all, f.tsdb.warnings(), f.costWarnings(), f.users.Warnings())
 }

@@ -37,6 +37,8 @@ func (n *Node) newLogs() logs {
 func (l *logs) logQuery(ctx context.Context, q querier.Finished) {
 	l.queryLog.Add(ctx, querylog.Query{
 		Text: q.Query, Start: q.Start, End: q.End, Step: q.Step, Stats: q.Stats, Err: q.Err, Client: q.Client, Method: q.Method, Path: q.Path,
+		Person: q.Person, Dashboard: q.Dashboard, Panel: q.Panel,
+		Took: q.Took, Evaluated: q.Cost.Evaluated, Samples: q.Cost.Samples, PeakBytes: q.Cost.PeakBytes,
 	})
 }
 

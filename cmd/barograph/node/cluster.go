@@ -531,6 +531,7 @@ func (r *member) querier() querier.Cluster {
 			})
 			remote.ReadsMarks = func() bool { return r.cluster.Supports(n.ID, protocol.MarkedQueries) }
 			remote.ReadsCheapMarks = func() bool { return r.cluster.AllSupport(protocol.CheapRules) }
+			remote.FiltersChanges = func() bool { return r.cluster.AllSupport(protocol.ChangesByMetric) }
 			mayLack := func(version uint8) bool { return !r.cluster.AllSupport(version) && !r.cluster.Supports(n.ID, version) }
 			remote.LacksHistory = func() bool { return mayLack(protocol.ChangeLog) }
 			remote.ServesCopies = func() bool { return !mayLack(protocol.PagedCopies) }

@@ -240,7 +240,7 @@ func crowdedReads() map[string][]expansiveCase {
 		/api/v1/targets /api/v1/scrape_pools /api/v1/rules /api/v1/alerts /api/v1/alertmanagers /config/v1/rules /api/v1/pushed_groups
 		/api/v1/features /api/v1/notifications /api/v1/notifications/live /api/v1/dashboards /api/v1/cluster/status
 		/api/v1/status/config /api/v1/status/flags /api/v1/status/runtimeinfo /api/v1/status/buildinfo /api/v1/status/tsdb/blocks
-		/api/v1/status/user /api/v1/status/walreplay /api/v1/status/active_queries /api/v1/status/nodes /api/v1/status/problems
+		/api/v1/status/user /api/v1/status/walreplay /api/v1/status/active_queries /api/v1/status/expensive_queries /api/v1/status/nodes /api/v1/status/problems
 		/api/v1/status/remote_write /api/v1/status/overview /api/v1/status/replication /api/v1/status/retention /api/v1/status/usage
 		/api/v2/status /api/v2/receivers /api/v2/alerts /api/v2/alerts/groups /api/v2/silences /api/v2/history
 		push:/-/healthy push:/-/ready push:/metrics push:/api/v1/metrics push:/api/v1/status`) {

@@ -1066,6 +1066,22 @@ paths:
                 - properties:
                     data: {type: array, items: {$ref: '#/components/schemas/RunningQuery'}}
         default: {$ref: '#/components/responses/Error'}
+  /api/v1/status/expensive_queries:
+    get:
+      tags: [status]
+      operationId: expensiveQueries
+      summary: Lists the 100 queries that were evaluated longest in the last hour, with their repetitions on all nodes.
+      responses:
+        '200':
+          description: Queries. A warning names nodes that did not answer.
+          content:
+            application/json:
+              schema:
+                allOf:
+                - $ref: '#/components/schemas/Success'
+                - properties:
+                    data: {type: array, items: {$ref: '#/components/schemas/ExpensiveQuery'}}
+        default: {$ref: '#/components/responses/Error'}
   /api/v1/status/empty:
     get:
       tags: [status]
@@ -2984,6 +3000,28 @@ components:
         for: {type: string, description: Name of the node whose query has caused this one.}
         rule: {type: boolean, description: It comes from a rule.}
         user: {type: string, description: The user who has sent the query or owns the rule.}
+        person: {type: string, description: The header X-Grafana-User.}
+        dashboard: {type: string, description: The header X-Dashboard-Uid.}
+        panel: {type: string, description: The header X-Panel-Id.}
+        evaluated: {type: number, description: Seconds for which it has held a slot.}
+        sending: {type: boolean, description: Its client is reading the result.}
+    ExpensiveQuery:
+      type: object
+      required: [query, rule, runs, failures, evaluated, samples, bytes, last]
+      properties:
+        query: {type: string, description: The expression.}
+        user: {type: string, description: The user who has sent the query or owns the rule.}
+        person: {type: string, description: The header X-Grafana-User.}
+        dashboard: {type: string, description: The header X-Dashboard-Uid.}
+        panel: {type: string, description: The header X-Panel-Id.}
+        client: {type: string, description: 'IP address of the client, if there is neither a person nor a dashboard.'}
+        rule: {type: boolean, description: It comes from a rule.}
+        runs: {type: integer, description: Repetitions that took at least 10 ms.}
+        failures: {type: integer, description: Runs that failed or were cancelled.}
+        evaluated: {type: number, description: Seconds for which all runs held a slot.}
+        samples: {type: integer, description: Samples that all runs read.}
+        bytes: {type: integer, description: The most memory that a run held.}
+        last: {type: number, description: Unix time at which the last run ended.}
     BlockStats:
       type: object
       properties:

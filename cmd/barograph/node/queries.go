@@ -9,6 +9,7 @@ import (
 	"github.com/oklog/ulid/v2"
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/gctuner"
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/querier/api"
@@ -22,6 +23,7 @@ func (s *stack) openQueryPath(c *scope) (err error) {
 	opts := s.options.Query.Options()
 	s.memory.LimitQueries(&opts)
 	opts.RuleConcurrency = s.cfg.Rules.MaxConcurrentEvals
+	opts.MaxConnections = s.maxConnections
 	opts.Features = s.cfg.EnabledFeatures()
 	opts.SubqueryStep = func() time.Duration { return time.Duration(s.file.Load().Global.EvaluationInterval) }
 	opts.ActiveQueries = filepath.Join(s.cfg.Storage.Path, "active-queries")
@@ -38,6 +40,8 @@ func (s *stack) openQueryPath(c *scope) (err error) {
 		return err
 	}
 	c.onStop(s.engine.Close)
+	s.watchConfig(func(f *config.File) { s.engine.SetBlocks(f.Barograph.BlockedQueries) })
+	s.monitor.WatchQueries(s.engine)
 	s.collector.Follow(gctuner.Queries{Used: s.engine.UsedBytes, MaxBytes: s.engine.MaxBytes(), MaxHeap: s.memory.MaxHeap(opts.MaxMemory)})
 	served := s.apiOptions()
 	served.Admin.Shutdown = c.shutdown
@@ -81,6 +85,7 @@ func (s *stack) apiOptions() api.Options {
 		Alertmanagers:  s.notifier.Alertmanagers,
 		SentLabels:     s.sentLabels,
 		Running:        running.Running,
+		Expensive:      running.Expensive,
 		Regions:        s.openRegions(),
 		LookbackDelta:  time.Duration(s.options.Query.LookbackDelta),
 		Clock:          s.clock,

@@ -110,6 +110,7 @@ var requests = []request{
 	{path: "/api/v1/status/walreplay"},
 	{path: "/api/v1/status/self_metrics?metric_name_pattern=up"},
 	{path: "/api/v1/status/active_queries"},
+	{path: "/api/v1/status/expensive_queries"},
 	{path: "/api/v1/features"},
 	{path: "/api/v1/status/problems"},
 	{path: "/api/v1/status/remote_write"},

@@ -31,6 +31,7 @@ var describers = map[string]func(l *list, n *cluster.NodeStatus, s Condition) Pr
 	},
 	slowStart:     describeSlowStart,
 	queryLogFails: describeQueryLog,
+	queriesWait:   describeQueriesWait,
 	accessLost:    describeAccessLost,
 	limitUnusable: describeLimitUnusable,
 

@@ -14,6 +14,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/feed/sender"
 	"github.com/barograph-db/barograph/ingest/push"
 	"github.com/barograph-db/barograph/ingest/scrape"
+	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/ruler"
 	"github.com/barograph-db/barograph/ruler/alertmanager"
 	"github.com/barograph-db/barograph/ruler/ledger"
@@ -50,6 +51,7 @@ type Monitor struct {
 	rules         atomic.Pointer[ruleState]
 	missing       atomic.Pointer[func() string]
 	backupError   atomic.Pointer[func() string]
+	engine        atomic.Pointer[querier.Engine]
 	queryLogError atomic.Pointer[func() error]
 
 	alertmanager      atomic.Pointer[func() alertmanager.Status]

@@ -212,6 +212,7 @@ var kinds = []kind{
 	{"samples-refused", Warning, later, later},
 	{"queries-refused", Warning, later, later},
 	{"connections-refused", Warning, 0, 0},
+	{queriesWait, Warning, time.Minute, 0},
 	{"deltas-omitted", Warning, 0, 0},
 	{"rules-slow", Warning, 0, 0},
 	{ruleFilesDiffer, Warning, 2 * time.Minute, 0},

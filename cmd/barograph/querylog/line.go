@@ -32,6 +32,11 @@ type Query struct {
 	Err   error
 	// Client begins with the host and port of the client. Method is empty if the query is not from an HTTP request.
 	Client, Method, Path string
+	// Person, Dashboard and Panel are from Grafana's headers.
+	Person, Dashboard, Panel string
+	// Took is the whole duration. The other fields are those of querier.Cost.
+	Took, Evaluated    time.Duration
+	Samples, PeakBytes int64
 }
 
 type line struct {
@@ -45,6 +50,17 @@ type line struct {
 	RuleGroup   any                `json:"ruleGroup,omitempty"`
 	User        string             `json:"user"`
 	Tenant      string             `json:"tenant,omitempty"`
+	Person      string             `json:"person,omitempty"`
+	Dashboard   string             `json:"dashboard,omitempty"`
+	Panel       string             `json:"panel,omitempty"`
+	Cost        cost               `json:"cost"`
+}
+
+type cost struct {
+	Duration  float64 `json:"duration"`
+	Evaluated float64 `json:"evaluated"`
+	Samples   int64   `json:"samples"`
+	Bytes     int64   `json:"bytes"`
 }
 
 type params struct {
@@ -69,13 +85,9 @@ func encode(ctx context.Context, q Query, now time.Time) ([]byte, error) {
 	if q.Err != nil {
 		l.Error = excerpt.Head(q.Err.Error(), maxTextBytes, "…")
 	}
-	if q.Stats == nil {
-		q.Stats = &stats.Statistics{Timers: stats.NewQueryTimers(), Samples: stats.NewQuerySamples(false)}
-	}
-	l.Stats = stats.NewQueryStats(q.Stats).Builtin()
-	if s := l.Stats.Samples; s != nil {
-		s.TotalQueryableSamplesPerStep, s.SamplesReadPerStep = nil, nil
-	}
+	l.Stats = q.statistics()
+	l.Person, l.Dashboard, l.Panel = q.Person, q.Dashboard, q.Panel
+	l.Cost = cost{Duration: q.Took.Seconds(), Evaluated: q.Evaluated.Seconds(), Samples: q.Samples, Bytes: q.PeakBytes}
 	if q.Method != "" {
 		address, _, _ := strings.Cut(q.Client, " ")
 		host, _, _ := net.SplitHostPort(address) // It stays empty if the address has no port.
@@ -92,4 +104,22 @@ func encode(ctx context.Context, q Query, now time.Time) ([]byte, error) {
 	enc.SetEscapeHTML(false) // Comparisons stay readable.
 	err := enc.Encode(l)
 	return b.Bytes(), err
+}
+
+// statistics returns the fields that Prometheus logs. A query that has failed has only its cost to fill them with.
+func (q *Query) statistics() stats.BuiltinStats {
+	if q.Stats != nil {
+		all := stats.NewQueryStats(q.Stats).Builtin()
+		if s := all.Samples; s != nil {
+			s.TotalQueryableSamplesPerStep, s.SamplesReadPerStep = nil, nil
+		}
+		return all
+	}
+
+	samples := &stats.QuerySamples{TotalSamples: q.Samples, SamplesRead: q.Samples}
+	all := stats.NewQueryStats(&stats.Statistics{Timers: stats.NewQueryTimers(), Samples: samples}).Builtin()
+	all.Timings.ExecTotalTime = q.Took.Seconds()
+	all.Timings.ExecQueueTime = (q.Took - q.Evaluated).Seconds()
+	all.Timings.EvalTotalTime = q.Evaluated.Seconds()
+	return all
 }

@@ -32,21 +32,26 @@ func TestLine(t *testing.T) {
 		Text: "up\n> 0", Start: at, End: at.Add(time.Hour), Step: time.Minute,
 		Stats:  &stats.Statistics{Timers: stats.NewQueryTimers(), Samples: &stats.QuerySamples{TotalSamples: 7}},
 		Client: "[2001:db8::1]:4000 for 192.0.2.1", Method: "GET", Path: "/api/v1/query_range",
+		Person: "ann", Dashboard: "shop", Panel: "2", Took: 3 * time.Second, Evaluated: time.Second, Samples: 9, PeakBytes: 100,
 	}, at)
 	require.NoError(t, err)
 	require.JSONEq(t, `{"time":"2026-01-02T03:04:05Z","level":"INFO","msg":"promql query logged",
 		"params":{"query":"up\n> 0","start":"2026-01-02T03:04:05.000Z","end":"2026-01-02T04:04:05.000Z","step":60},
 		"stats":{`+timings+`,"samples":{"totalQueryableSamples":7,"samplesRead":0,"seriesTouched":0,"peakSamples":0}},
+		"person":"ann","dashboard":"shop","panel":"2","cost":{"duration":3,"evaluated":1,"samples":9,"bytes":100},
 		"httpRequest":{"clientIP":"2001:db8::1","method":"GET","path":"/api/v1/query_range"},"user":"shop","tenant":"eu"}`, string(text))
 	require.Equal(t, 1, strings.Count(string(text), "\n"))
 
 	ctx = promql.NewOriginContext(t.Context(), map[string]any{"ruleGroup": map[string]string{"file": "f", "name": "g"}})
-	text, err = encode(ctx, Query{Text: strings.Repeat("x", 1<<20), Err: errors.New("timeout")}, at)
+	text, err = encode(ctx, Query{Text: strings.Repeat("x", 1<<20), Err: errors.New("timeout"), Took: 3 * time.Second, Evaluated: time.Second, Samples: 9}, at)
 	require.NoError(t, err)
 	var l line
 	require.NoError(t, json.Unmarshal(text, &l))
 	require.Equal(t, map[string]any{"file": "f", "name": "g"}, l.RuleGroup)
 	require.Equal(t, "timeout", l.Error)
+	require.Equal(t, 3.0, l.Stats.Timings.ExecTotalTime)
+	require.Equal(t, 2.0, l.Stats.Timings.ExecQueueTime)
+	require.EqualValues(t, 9, l.Stats.Samples.SamplesRead)
 	require.Nil(t, l.HTTPRequest)
 	require.Len(t, l.Params.Query, maxQueryBytes+len("…"))
 }

@@ -46,7 +46,11 @@ func (r *Remote) History(ctx context.Context, since changes.Stamp) (changes.Hist
 }
 
 func (r *Remote) changes(ctx context.Context, method string, since changes.Stamp) (changes.Stamp, []series.Span, error) {
-	all, err := ask(ctx, r, method, &request{since: since}, atMost(maxChangesResponse), tellings{})
+	req := &request{since: since}
+	if method == methodChanges && r.FiltersChanges != nil && r.FiltersChanges() {
+		req.metrics = changes.MetricsOf(ctx)
+	}
+	all, err := ask(ctx, r, method, req, atMost(maxChangesResponse), tellings{})
 	switch {
 	case err != nil:
 		return changes.Stamp{}, nil, err
@@ -74,6 +78,7 @@ func (s *Server) changes(ctx context.Context, method string, body []byte, send *
 	if method == methodWrites {
 		read = leaf.WritesOf
 	}
+	ctx = changes.ForMetrics(ctx, req.metrics)
 	var t changesResponse
 	if t.now, t.spans, err = read(leaf.At(ctx, req.by), s.opts.Node, req.since); err != nil {
 		return 0, err
@@ -121,4 +126,19 @@ func (d *decoder) stamp() (s changes.Stamp) {
 	}
 	s.Count = d.Uvarint()
 	return s
+}
+
+func appendMetrics(dst []byte, metrics []changes.Metric) []byte {
+	dst = binary.AppendUvarint(dst, uint64(len(metrics)))
+	for _, m := range metrics {
+		dst = binary.LittleEndian.AppendUint64(dst, uint64(m))
+	}
+	return dst
+}
+
+func (d *decoder) metrics() (metrics []changes.Metric) {
+	for range d.UpTo(changes.MaxMetrics) {
+		metrics = append(metrics, changes.Metric(d.Uint64()))
+	}
+	return metrics
 }

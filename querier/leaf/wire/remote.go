@@ -20,6 +20,8 @@ type Remote struct {
 	ReadsMarks func() bool
 	// ReadsCheapMarks is the same for protocol.CheapRules.
 	ReadsCheapMarks func() bool
+	// FiltersChanges reports whether the node supports protocol.ChangesByMetric. nil says that it does not.
+	FiltersChanges func() bool
 	// LacksHistory reports whether the node may run a release before 0.5.0. nil says that it does not.
 	LacksHistory func() bool
 	// ServesCopies reports whether the node supports protocol.PagedCopies. nil says that it does not.

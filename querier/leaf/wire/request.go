@@ -38,7 +38,8 @@ type request struct {
 	lookback int64
 	perStep  bool // Statistics of each step are wanted.
 	since    changes.Stamp
-	maxBytes int64 // of a page
+	metrics  []changes.Metric // see changes.ForMetrics
+	maxBytes int64            // of a page
 }
 
 const (
@@ -54,6 +55,8 @@ const (
 	flagRule
 	// flagCheap adds that the last evaluation of its group was cheap.
 	flagCheap
+	// flagMetrics says that a request for changes ends with a list of metrics.
+	flagMetrics
 )
 
 func appendRequest(dst []byte, method string, r *request) []byte {
@@ -63,6 +66,9 @@ func appendRequest(dst []byte, method string, r *request) []byte {
 	}
 	if r.cheap {
 		dst[len(dst)-1] |= flagCheap
+	}
+	if len(r.metrics) > 0 {
+		dst[len(dst)-1] |= flagMetrics
 	}
 	switch method {
 	case methodSelect, methodNames, methodCardinality, methodCount, methodExtents:
@@ -91,6 +97,9 @@ func appendRequest(dst []byte, method string, r *request) []byte {
 		}
 	case methodChanges, methodWrites, methodHistory:
 		dst = appendStamp(dst, r.since)
+		if len(r.metrics) > 0 {
+			dst = appendMetrics(dst, r.metrics)
+		}
 	case methodExemplars:
 		dst = binary.AppendVarint(dst, r.selector.Mint)
 		dst = binary.AppendVarint(dst, r.selector.Maxt)
@@ -196,7 +205,11 @@ func decodeRequest(method string, b []byte) (*request, error) {
 		return nil, malformed("request has version %d, this node supports %d", v, version)
 	}
 	epoch, flags := d.Uvarint(), d.Byte()
-	if flags > flagGaps|flagRule|flagCheap {
+	known := byte(flagGaps | flagRule | flagCheap)
+	if method == methodChanges {
+		known |= flagMetrics
+	}
+	if flags&^known != 0 {
 		d.Failf("plan has flags %d", flags)
 	}
 	r := &request{by: leaf.Planned{Epoch: epoch, Gaps: flags&flagGaps != 0}, rule: flags&flagRule != 0, cheap: flags&flagCheap != 0}
@@ -221,6 +234,9 @@ func decodeRequest(method string, b []byte) (*request, error) {
 		}
 	case methodChanges, methodWrites, methodHistory:
 		r.since = d.stamp()
+		if flags&flagMetrics != 0 {
+			r.metrics = d.metrics()
+		}
 	case methodExemplars:
 		r.selector.Mint, r.selector.Maxt = d.Varint(), d.Varint()
 		switch flags := d.Byte(); flags {

@@ -23,6 +23,15 @@ type Limits interface {
 	Failure(err error) leaf.Failure
 }
 
+// ErrRequeued is the cause with which Limits may cancel the context of a request before Admission.Worked has returned. The request
+// is then admitted once more, with a context for which IsRequeued is true.
+var ErrRequeued = errors.New("the request has outlasted the slot for small queries")
+
+type requeuedKey struct{}
+
+// IsRequeued reports whether a request is admitted for the second time.
+func IsRequeued(ctx context.Context) bool { return ctx.Value(requeuedKey{}) != nil }
+
 // Admission is what a running request may use.
 type Admission struct {
 	// Take is called before memory is allocated.
@@ -184,6 +193,16 @@ func (s *Server) answer(ctx context.Context, method string, body []byte, do do, 
 		items, err = s.serveCopy(ctx, method, body, send)
 		return items, 0, err
 	}
+
+	items, waited, err = s.answerInTurn(ctx, method, body, do, send)
+	if !errors.Is(err, ErrRequeued) || send.broken != nil {
+		return items, waited, err
+	}
+	items, again, err := s.answerInTurn(context.WithValue(ctx, requeuedKey{}, true), method, body, do, send)
+	return items, waited + again, err
+}
+
+func (s *Server) answerInTurn(ctx context.Context, method string, body []byte, do do, send *sender) (items int, waited time.Duration, err error) {
 	begin := time.Now()
 	limits := s.opts.Limits
 	if method == methodMerge {
@@ -234,6 +253,12 @@ func (s *Server) admitted(method string, body []byte, send *sender, admission *A
 // sendsWidths reports whether all nodes can read the widths of downsampled histograms.
 func (s *Server) sendsWidths() bool { return s.opts.Upgraded != nil && s.opts.Upgraded() }
 
+// endTurn is called before a response that may still fail. A request can only be requeued as long as it has sent nothing.
+func (c *call) endTurn(ctx context.Context) error {
+	c.Worked()
+	return ctx.Err()
+}
+
 func (c *call) selects(ctx context.Context) (items int, err error) {
 	set, err := c.node.Select(ctx, c.selector)
 	if err != nil {
@@ -244,7 +269,9 @@ func (c *call) selects(ctx context.Context) (items int, err error) {
 			err = closeErr
 		}
 	}()
-	c.Worked()
+	if err := c.endTurn(ctx); err != nil {
+		return 0, err
+	}
 	return c.sendSeries(set, c.widths)
 }
 
@@ -274,7 +301,9 @@ func (c *call) partial(ctx context.Context) (items int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	c.Worked()
+	if err := c.endTurn(ctx); err != nil {
+		return 0, err
+	}
 	return c.sendPartial(part.Part)
 }
 

@@ -1,0 +1,145 @@
+package querier
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/storage/scope"
+)
+
+// The types of this file belong to a gate, and are guarded by its lock.
+
+type slotKind int
+
+const (
+	regularSlot slotKind = iota
+	smallSlot
+	slotKinds
+)
+
+type ticketKind int
+
+const (
+	untried  ticketKind = iota // It takes any slot.
+	large                      // It takes only a regular slot.
+	follower                   // It waits for an equal query, and only has a place in the queue.
+	ticketKinds
+)
+
+// A ticket is a request that runs or waits.
+type ticket struct {
+	kind      ticketKind
+	lane      *lane
+	reader    *reader
+	interrupt func()      // see gate.enter
+	timer     *time.Timer // ends its time in the slot for small queries
+	slot      int
+
+	// The remaining fields are set if it has had to wait. outcome receives nil when it has a slot, or the reason for its rejection.
+	outcome chan error
+	began   time.Time
+	bytes   int64
+}
+
+func (t *ticket) countRunning(n int) {
+	t.lane.running += n
+	t.reader.running += n
+}
+
+// contender is what decides between two lanes, and between two readers of a lane.
+type contender struct {
+	running     int // in regular slots
+	waiting     [ticketKinds]int64
+	queuedBytes int64
+	// turns orders the times at which contenders last got a slot, or began to wait for one.
+	turns [slotKinds]uint64
+}
+
+func (c *contender) wants(kind slotKind) bool {
+	return c.waiting[untried] > 0 || kind == regularSlot && c.waiting[large] > 0
+}
+
+func (c *contender) precedes(other *contender, kind slotKind) bool {
+	byLoad := cmp.Compare(c.running, other.running)
+	if kind == smallSlot { // Whoever has large queries probably has more of them.
+		byLoad = cmp.Compare(c.waiting[large], other.waiting[large])
+	}
+	return cmp.Or(byLoad, cmp.Compare(c.turns[kind], other.turns[kind])) < 0
+}
+
+func (c *contender) queueUsage() queueUsage {
+	return queueUsage{requests: c.waiting[untried] + c.waiting[large] + c.waiting[follower], bytes: c.queuedBytes}
+}
+
+// lane has the requests of one consumer.
+type lane struct {
+	contender
+	consumer *consumer // nil for clients without a user
+	limit    int       // of running queries; 0 means no limit
+	readers  map[readerKey]*reader
+}
+
+// A reader is one of the people, dashboards or machines that share a credential.
+type reader struct {
+	contender
+	key      readerKey
+	requests int                    // that run or wait
+	queues   [ticketKinds][]*ticket // oldest first
+}
+
+// readerKey identifies a reader. Clients can choose it freely, since it only divides their own user's share.
+type readerKey struct {
+	tenant, name string
+	node         placement.NodeID
+}
+
+func readerOf(ctx context.Context) readerKey {
+	a := askerOf(ctx)
+	key := readerKey{name: cmp.Or(a.Person, a.Dashboard, a.IP), node: a.Node}
+	if u := scope.UserOf(ctx); u != nil {
+		key.tenant = u.Tenant
+	}
+	return key
+}
+
+func (l *lane) reader(key readerKey) *reader {
+	r := l.readers[key]
+	if r == nil {
+		r = &reader{key: key}
+		l.readers[key] = r
+	}
+	return r
+}
+
+// next returns the request that gets the lane's next slot, which the lane must want.
+func (l *lane) next(kind slotKind) *ticket {
+	var next *reader
+	for _, r := range l.readers {
+		if r.wants(kind) && (next == nil || r.precedes(&next.contender, kind)) {
+			next = r
+		}
+	}
+
+	// Regular slots go to the oldest requests. The other one goes to the newest, which would otherwise wait until all heavy
+	// graphs before it have been tried.
+	fresh, tried := next.queues[untried], next.queues[large]
+	switch {
+	case kind == smallSlot:
+		return fresh[len(fresh)-1]
+	case len(tried) == 0, len(fresh) > 0 && fresh[0].began.Before(tried[0].began):
+		return fresh[0]
+	}
+	return tried[0]
+}
+
+// newest returns the last request that the reader has sent among those that wait.
+func (r *reader) newest() (newest *ticket) {
+	for _, queue := range r.queues {
+		if n := len(queue); n > 0 && (newest == nil || queue[n-1].began.After(newest.began)) {
+			newest = queue[n-1]
+		}
+	}
+	return newest
+}
