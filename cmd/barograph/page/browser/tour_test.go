@@ -51,7 +51,7 @@ var tour = []stop{
 	{name: "metrics", path: "/explore", title: "Metrics", admin: texts("barograph_"), reader: texts("http_requests_total", "Requests that were served")},
 	{name: "cardinality", path: "/tsdb-status", title: "Cardinality", admin: texts("barograph_"), reader: texts("http_requests_total")},
 	{name: "usage", path: "/tsdb-status?view=usage", title: "Cardinality", admin: texts("barograph_"), reader: texts("http_requests_total")},
-	{name: "running-queries", path: "/queries", title: "Running queries", admin: texts("No queries are running"), reader: texts("No queries are running")},
+	{name: "running-queries", path: "/queries", title: "Running queries", admin: texts("No queries are running", "Most expensive queries"), reader: texts("No queries are running", "Most expensive queries")},
 	{name: "dashboards", path: "/dashboards", title: "Dashboards", admin: texts("Machines", "Flink", "Regions"), reader: texts("Machines")},
 	{
 		name: "dashboard-machines", path: "/dashboards?uid=machines&var-cluster=production&from=now-1h&to=now", title: "Dashboards",

@@ -9,9 +9,11 @@ import { may } from '../app/user'
 import { Card, EmptyState } from '../ui/card'
 import { Badge } from '../ui/marks'
 import { bytes, count } from './amounts'
+import { type Caller, describeCaller } from './caller'
+import { ExpensiveQueries } from './expensive'
 import './queries.css'
 
-interface Running {
+interface Running extends Caller {
   id: string
   node: string
   query: string
@@ -20,12 +22,9 @@ interface Running {
   step: number
   duration: number
   waiting: boolean
+  sending: boolean
   samples: number
   bytes: number
-  client?: string
-  user?: string
-  for?: string
-  rule: boolean
 }
 
 const columns: Column[] = [
@@ -33,7 +32,7 @@ const columns: Column[] = [
   { title: 'Expression', width: 'minmax(160px, 5fr)', kind: 'text' },
   { title: 'Time range', width: 'minmax(120px, 2fr)' },
   { title: 'Node', width: 'minmax(50px, 1fr)' },
-  { title: 'Caller', width: 'minmax(80px, 2fr)' },
+  { title: 'Caller', width: 'minmax(80px, 3fr)', kind: 'text' },
   { title: 'Samples', width: '90px', number: true },
   { title: 'Memory', width: '80px', number: true },
   { title: 'Action', width: '70px', kind: 'actions' },
@@ -43,8 +42,6 @@ const times = (q: Running) => {
   if (!q.end) return ''
   return q.step ? `${showSpan((q.end - q.start) * 1000, 2)} until ${showTime(q.end * 1000)}, step ${showSpan(q.step * 1000)}` : showTime(q.end * 1000)
 }
-
-const whose = (q: Running) => [q.user, q.rule ? 'rule evaluation' : q.for ? `on behalf of node ${q.for}` : q.client].filter(Boolean).join(', ')
 
 /** link draws what somebody else asks. What a node reads for another is no whole expression. */
 const link = (q: Running) => {
@@ -56,8 +53,17 @@ const link = (q: Running) => {
   return q.for ? text : <a href={hrefTo('query', { 'g0.expr': q.query })}>{text}</a>
 }
 
-/** Queries shows what runs on all nodes, the longest first, and ends it. */
 export function Queries() {
+  return (
+    <>
+      <RunningQueries />
+      <ExpensiveQueries />
+    </>
+  )
+}
+
+/** RunningQueries shows what runs on all nodes, the longest first, and ends it. */
+function RunningQueries() {
   const asked = useAsk<Running[]>('api/v1/status/active_queries', {}, 2000)
   const [error, setError] = useState('')
   useSetting(utc)
@@ -80,9 +86,9 @@ export function Queries() {
       cells: [
         q.duration < 1 ? '< 1s' : showSpan(Math.floor(q.duration) * 1000, 2),
         link(q),
-        q.waiting ? <Badge tone="warn">Queued</Badge> : times(q),
+        q.waiting ? <Badge tone="warn">Queued</Badge> : q.sending ? <Badge tone="warn">Sending</Badge> : times(q),
         q.node,
-        whose(q),
+        describeCaller(q),
         count(q.samples),
         bytes(q.bytes),
         <button type="button" class="small danger queries-end" aria-label={'Cancel ' + q.query} onClick={() => end(q.id)}>
