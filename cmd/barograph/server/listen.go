@@ -74,6 +74,7 @@ func (l *limitedListener) Accept() (net.Conn, error) {
 		case l.limit.slots <- struct{}{}:
 			l.limit.metrics.opened.Inc()
 			l.limit.metrics.open.Inc()
+			limitUnsent(c)
 			return &limitedConn{Conn: c, limit: l.limit}, nil
 		default:
 			l.limit.metrics.refused.Inc()
