@@ -16,7 +16,7 @@ type Block struct {
 	User string `yaml:"user,omitempty"`
 	// Dashboard is compared with Asker.Dashboard.
 	Dashboard string `yaml:"dashboard,omitempty"`
-	// Query is compared with the whole expression, apart from white space around it.
+	// Query is compared with the whole expression, or as much of it as the lists of queries show. See normalizeQuery.
 	Query string `yaml:"query,omitempty"`
 	// Reason is part of the error.
 	Reason string `yaml:"reason"`
@@ -33,8 +33,29 @@ func (b Block) Validate() error {
 	return nil
 }
 
-func (b Block) matches(u *scope.User, dashboard, text string) bool {
-	if b.Dashboard != "" && b.Dashboard != dashboard || b.Query != "" && b.Query != text {
+// Warning returns why a valid block probably matches no query, or "".
+func (b Block) Warning() string {
+	if strings.ContainsAny(strings.TrimSpace(b.Dashboard), "/ ") {
+		return "dashboard is not a UID, which is the part after /d/ in a dashboard's URL"
+	}
+	text := normalizeQuery(b.Query)
+	isCut := len(text) > shownText/2 && strings.HasSuffix(text, cutMark)
+	if text == "" || isCut {
+		return ""
+	}
+	if _, err := NewParser([]string{featureFunctions, featureFill, featureUTF8Names}).ParseExpr(text); err != nil {
+		return fmt.Sprintf("query is not valid PromQL (%v); copy it from the running queries, where Grafana's variables are replaced", err)
+	}
+	return ""
+}
+
+// normalizeQuery removes the differences that arise when an expression is copied into a YAML file.
+func normalizeQuery(text string) string {
+	return strings.ReplaceAll(strings.TrimSpace(text), "\r\n", "\n")
+}
+
+func (b Block) matches(u *scope.User, dashboard string, texts []string) bool {
+	if b.Dashboard != "" && b.Dashboard != dashboard || b.Query != "" && !slices.Contains(texts, b.Query) {
 		return false
 	}
 	return b.User == "" || u != nil && (u.Name == b.User || slices.Contains(u.Owners(), b.User))
@@ -45,7 +66,7 @@ func (e *Engine) SetBlocks(blocks []Block) {
 	trimmed := make([]Block, len(blocks))
 	for i, b := range blocks {
 		trim := strings.TrimSpace
-		trimmed[i] = Block{User: trim(b.User), Dashboard: trim(b.Dashboard), Query: trim(b.Query), Reason: trim(b.Reason)}
+		trimmed[i] = Block{User: trim(b.User), Dashboard: trim(b.Dashboard), Query: normalizeQuery(b.Query), Reason: trim(b.Reason)}
 	}
 	e.blocks.Store(&trimmed)
 
@@ -62,12 +83,12 @@ func (e *Engine) SetBlocks(blocks []Block) {
 // checkBlocks returns an error if a request is blocked. text is empty unless it is a query.
 func (e *Engine) checkBlocks(u *scope.User, a *Asker, text string) error {
 	blocks := e.blocks.Load()
-	if blocks == nil || a.Rule {
+	if blocks == nil || len(*blocks) == 0 || a.Rule {
 		return nil
 	}
-	text = strings.TrimSpace(text)
+	texts := []string{normalizeQuery(text), normalizeQuery(shownQuery(text))}
 	for _, b := range *blocks {
-		if b.matches(u, a.Dashboard, text) {
+		if b.matches(u, a.Dashboard, texts) {
 			e.metrics.blocked.Inc()
 			return &Error{Kind: Execution, Err: fmt.Errorf("an operator has blocked this query: %s (err-barograph-query-blocked)", b.Reason)}
 		}

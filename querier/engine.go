@@ -89,10 +89,11 @@ func New(store leaf.Store, opts Options) (*Engine, error) {
 	e.watch = newWatch(opts.MaxMemory, e.metrics)
 	e.running, e.helpers = newRunning(), &eval.Helpers{}
 	e.expensive, e.blocks = new(expensiveLog), new(atomic.Pointer[[]Block])
-	e.gate = newGates(&opts, e.metrics, opts.MaxQueued).withSmallSlot()
+	e.gate = newGates(&opts, e.metrics, opts.MaxQueued).withSmallSlots(1)
 	e.lookups = newGates(&opts, e.metrics, opts.MaxQueued)
-	e.served = newGates(&opts, e.metrics, opts.shortQueue).withSmallSlot()
-	e.merges = newGates(&opts, e.metrics, opts.shortQueue).withSmallSlot()
+	// A small query would use up its time on its own node while it waited here for those that other nodes are trying.
+	e.served = newGates(&opts, e.metrics, opts.shortQueue).withSmallSlots(opts.MaxConcurrency)
+	e.merges = newGates(&opts, e.metrics, opts.shortQueue).withSmallSlots(opts.MaxConcurrency)
 	if opts.Cluster.Placement != nil {
 		e.local = leaf.Holding(e.local, opts.Cluster.holds)
 	}

@@ -21,16 +21,15 @@ type execution struct {
 	held atomic.Int64
 	// claim is how many bytes the queries behind it in the waitlist must leave for it.
 	claim atomic.Int64
-	// waitingBytes is what its request holds while it is on the waitlist, whose lock guards it.
-	waitingBytes int64
+	// waiter is nil until it joins the waitlist, whose lock guards it.
+	waiter *waiter
 
 	// These fields belong to the goroutine that runs the query.
-	counted    bool // Options.OnRead has been called
-	attempts   int
-	waitlisted bool
-	isLarge    bool    // It has outlasted the slot for small queries.
-	interrupt  func()  // ends the attempt; nil if it may not use that slot
-	flight     *flight // that it leads, or nil
+	counted   bool // Options.OnRead has been called
+	attempts  int
+	isLarge   bool    // It has outlasted the slot for small queries.
+	interrupt func()  // ends the attempt; nil if it may not use that slot
+	flight    *flight // that it leads, or nil
 }
 
 type executionKey struct{}
@@ -135,7 +134,7 @@ func (e *Engine) runAttempt(ctx context.Context, x *execution, opts QueryOptions
 
 // shortOfMemory returns the error of a query that can't wait for memory any longer.
 func (e *Engine) shortOfMemory(ctx context.Context, x *execution, shortage error) error {
-	if errors.Is(ctx.Err(), context.Canceled) {
+	if errors.Is(ctx.Err(), context.Canceled) && !errors.Is(context.Cause(ctx), errGaveWay) {
 		return e.explain(because(ctx, ctx.Err()))
 	}
 	// Even if the time is up, the limit is the more useful error.

@@ -7,8 +7,6 @@ import (
 	"strings"
 	"sync"
 	"time"
-
-	"github.com/barograph-db/barograph/storage/excerpt"
 )
 
 const (
@@ -71,11 +69,20 @@ type expensiveLog struct {
 
 type costPeriod struct {
 	began   time.Time
-	queries map[QueryKey]*Expensive
+	queries map[QueryKey]*costEntry
 }
 
+// costEntry is a counter of the Space-Saving algorithm. It inherits the weight of the entry that it has replaced, so that the many
+// cheap runs of a newcomer can add up.
+type costEntry struct {
+	Expensive
+	inherited time.Duration
+}
+
+func (e *costEntry) weight() time.Duration { return e.Evaluated + e.inherited }
+
 func queryKeyOf(user string, a *Asker, text string) QueryKey {
-	key := QueryKey{User: user, Person: a.Person, Dashboard: a.Dashboard, Panel: a.Panel, Rule: a.Rule, Query: excerpt.Head(text, shownText, "...")}
+	key := QueryKey{User: user, Person: a.Person, Dashboard: a.Dashboard, Panel: a.Panel, Rule: a.Rule, Query: shownQuery(text)}
 	if a.Person == "" && a.Dashboard == "" {
 		key.IP = a.IP
 	}
@@ -95,7 +102,7 @@ func (l *expensiveLog) record(user string, f *Finished, now time.Time) {
 	defer l.mu.Unlock()
 	if n := len(l.mu.periods); n == 0 || now.Sub(l.mu.periods[n-1].began) >= expensivePeriod {
 		l.mu.periods = slices.DeleteFunc(l.mu.periods, func(p costPeriod) bool { return now.Sub(p.began) >= ExpensiveWindow+expensivePeriod })
-		l.mu.periods = append(l.mu.periods, costPeriod{began: now, queries: map[QueryKey]*Expensive{}})
+		l.mu.periods = append(l.mu.periods, costPeriod{began: now, queries: map[QueryKey]*costEntry{}})
 	}
 	current := l.mu.periods[len(l.mu.periods)-1]
 	if known := current.queries[x.QueryKey]; known != nil {
@@ -104,22 +111,24 @@ func (l *expensiveLog) record(user string, f *Finished, now time.Time) {
 	}
 
 	x.Query = strings.Clone(x.Query) // It may be part of a large form.
-	current.queries[x.QueryKey] = &x
-	if len(current.queries) > MaxExpensive {
-		current.evict()
+	entry := &costEntry{Expensive: x}
+	if len(current.queries) == MaxExpensive {
+		entry.inherited = current.evict().weight()
 	}
+	current.queries[x.QueryKey] = entry
 }
 
 // evict removes the cheapest query of the user with the most entries, since users with a scope see only their own.
-func (p costPeriod) evict() {
+func (p costPeriod) evict() *costEntry {
 	entries := map[string]int{}
 	for _, x := range p.queries {
 		entries[x.User]++
 	}
-	victim := slices.MinFunc(slices.Collect(maps.Values(p.queries)), func(a, b *Expensive) int {
-		return cmp.Or(cmp.Compare(entries[b.User], entries[a.User]), cmp.Compare(a.Evaluated, b.Evaluated))
+	victim := slices.MinFunc(slices.Collect(maps.Values(p.queries)), func(a, b *costEntry) int {
+		return cmp.Or(cmp.Compare(entries[b.User], entries[a.User]), cmp.Compare(a.weight(), b.weight()))
 	})
 	delete(p.queries, victim.QueryKey)
+	return victim
 }
 
 // since returns the entries of all periods whose last repetition has ended after a time.
@@ -129,7 +138,7 @@ func (l *expensiveLog) since(t time.Time) (all []Expensive) {
 	for _, p := range l.mu.periods {
 		for _, x := range p.queries {
 			if x.Last.After(t) {
-				all = append(all, *x)
+				all = append(all, x.Expensive)
 			}
 		}
 	}

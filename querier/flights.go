@@ -31,6 +31,20 @@ type flight struct {
 	members int
 	// done is closed when the leader has finished. vacant has an element if it was cancelled, and a follower must take over.
 	done, vacant chan struct{}
+
+	// The lock of the clients' gate guards the tickets in its queue.
+	waitingLeader *ticket
+	followers     []*ticket
+}
+
+// leadsKey is the key of the flight whose leader enters a gate.
+type leadsKey struct{}
+
+func (f *flight) followerKind() ticketKind {
+	if f.waitingLeader == nil {
+		return follower
+	}
+	return f.waitingLeader.kind
 }
 
 var errNoPlace = errors.New("the queue has no place for a follower")
@@ -96,7 +110,7 @@ func (a *cachedRange) awaitEqual(ctx context.Context) error {
 
 // follow waits for the leader of a flight. It takes a place in the queue, which bounds all waiting queries.
 func (e *Engine) follow(ctx context.Context, f *flight) (leads bool, err error) {
-	place := &ticket{kind: follower}
+	place := &ticket{kind: follower, follows: f}
 	if errors.Is(e.gate.clients.arrive(ctx, place), errNoPlace) {
 		return false, nil
 	}
@@ -111,7 +125,7 @@ func (e *Engine) follow(ctx context.Context, f *flight) (leads bool, err error) 
 	case err := <-place.outcome:
 		return false, err
 	case <-ctx.Done():
-		return false, e.explain(because(ctx, ctx.Err()))
+		return false, e.explain(because(ctx, endedInQueue(ctx)))
 	}
 }
 

@@ -2,6 +2,8 @@ package querier
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,7 +21,7 @@ const smallQueryTimeout = 250 * time.Millisecond
 // goes to a consumer that has no other, so that a user who floods the node delays nobody else. Clients without a user share one
 // lane, to which that does not apply.
 //
-// Slots become free only when queries end, which can take minutes. So a gate may set one aside for small queries. Nobody knows in
+// Slots become free only when queries end, which can take minutes. So a gate may set some aside for small queries. Nobody knows in
 // advance which those are: any query may try, and is interrupted after smallQueryTimeout.
 type gate struct {
 	gateOptions
@@ -30,7 +32,7 @@ type gate struct {
 		sync.Mutex
 		free        []int
 		holders     []*ticket           // by slot
-		small       *ticket             // holds the slot for small queries
+		small       int                 // how many of the slots for small queries are in use
 		lanes       map[*consumer]*lane // those with running or waiting queries
 		queuedBytes int64
 		lastTurn    uint64 // see contender.turns
@@ -39,8 +41,8 @@ type gate struct {
 
 type gateOptions struct {
 	slots int
-	// hasSmallSlot sets one of the slots aside for small queries.
-	hasSmallSlot bool
+	// smallSlots is how many of them are set aside for small queries.
+	smallSlots int
 	queueLimits
 }
 
@@ -62,7 +64,8 @@ func (g *gate) enter(ctx context.Context, interrupt func()) (slot int, err error
 		return 0, err
 	}
 	t := &ticket{kind: large}
-	if g.hasSmallSlot && interrupt != nil {
+	t.leads, _ = ctx.Value(leadsKey{}).(*flight)
+	if g.smallSlots > 0 && interrupt != nil {
 		t.kind, t.interrupt = untried, interrupt
 	}
 	if err := g.arrive(ctx, t); err != nil {
@@ -79,8 +82,16 @@ func (g *gate) enter(ctx context.Context, interrupt func()) (slot int, err error
 		if !g.withdraw(t) && <-t.outcome == nil {
 			g.leave(t.slot)
 		}
-		return 0, ctx.Err()
+		return 0, endedInQueue(ctx)
 	}
+}
+
+// endedInQueue returns the error of a waiting request whose context has ended.
+func endedInQueue(ctx context.Context) error {
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return fmt.Errorf("query timed out in query queue, while the node was busy with other queries: %w", ctx.Err())
+	}
+	return ctx.Err()
 }
 
 // arrive gives a ticket a slot, or else a place in the queue. It returns an error if there is neither.
@@ -122,9 +133,8 @@ func (g *gate) leave(slot int) {
 	defer g.mu.Unlock()
 	t := g.mu.holders[slot]
 	g.mu.holders[slot], g.mu.free = nil, append(g.mu.free, slot)
-	if t == g.mu.small {
-		t.timer.Stop()
-		g.mu.small = nil
+	if t.timer != nil {
+		g.leaveSmallSlotLocked(t)
 	} else {
 		t.countRunning(-1)
 	}
@@ -136,25 +146,25 @@ func (g *gate) leave(slot int) {
 	g.dispatchLocked()
 }
 
+func (g *gate) leaveSmallSlotLocked(t *ticket) {
+	t.timer.Stop()
+	t.timer = nil
+	t.lane.small--
+	g.mu.small--
+}
+
 func (g *gate) mayStartLocked(l *lane, kind slotKind) bool {
-	running := l.running
-	if g.mu.small != nil && g.mu.small.lane == l {
-		running++
-	}
 	switch {
-	case l.limit > 0 && running >= l.limit:
+	case l.limit > 0 && l.running+l.small >= l.limit:
 		return false
 	case kind == smallSlot:
-		return g.hasSmallSlot && g.mu.small == nil
+		return g.mu.small < g.smallSlots
 	}
 	return g.hasRegularSlotLocked(l)
 }
 
 func (g *gate) hasRegularSlotLocked(l *lane) bool {
-	free := len(g.mu.free)
-	if g.hasSmallSlot && g.mu.small == nil {
-		free--
-	}
+	free := len(g.mu.free) - (g.smallSlots - g.mu.small)
 	mayTakeLast := l.running == 0 || l.consumer == nil
 	return free > 1 || free == 1 && mayTakeLast
 }
@@ -164,7 +174,8 @@ func (g *gate) startLocked(t *ticket, kind slotKind) {
 	t.slot, g.mu.free = g.mu.free[last], g.mu.free[:last]
 	g.mu.holders[t.slot] = t
 	if kind == smallSlot {
-		g.mu.small = t
+		g.mu.small++
+		t.lane.small++
 		t.timer = time.AfterFunc(smallQueryTimeout, func() { g.expire(t) })
 	} else {
 		t.countRunning(1)
@@ -186,9 +197,9 @@ func (g *gate) expire(t *ticket) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	switch {
-	case t != g.mu.small: // It has just left.
+	case t.timer == nil: // It has just left.
 	case g.hasRegularSlotLocked(t.lane):
-		g.mu.small = nil
+		g.leaveSmallSlotLocked(t)
 		t.countRunning(1)
 		g.dispatchLocked()
 	default:
@@ -202,6 +213,10 @@ func (g *gate) expire(t *ticket) {
 func (g *gate) dispatchLocked() {
 	for _, kind := range [...]slotKind{regularSlot, smallSlot} {
 		for t := g.nextLocked(kind); t != nil; t = g.nextLocked(kind) {
+			if t.follows != nil {
+				g.sendToBackLocked(t, kind)
+				t = t.follows.waitingLeader
+			}
 			g.dequeueLocked(t)
 			g.startLocked(t, kind)
 			t.outcome <- nil

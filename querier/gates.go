@@ -29,9 +29,13 @@ func newGates(o *Options, m *metrics, maxQueued int) *gates {
 	}
 }
 
-// withSmallSlot sets one slot of new gates aside for small queries of clients, unless it is the only one.
-func (gs *gates) withSmallSlot() *gates {
-	gs.clients.hasSmallSlot = gs.clients.slots > 1
+// withSmallSlots replaces one of the clients' slots in new gates with n for small queries. Two regular slots must remain, since the
+// last one is kept for another user.
+func (gs *gates) withSmallSlots(n int) *gates {
+	if opts := gs.clients.gateOptions; opts.slots > 2 {
+		opts.slots, opts.smallSlots = opts.slots-1+n, n
+		gs.clients = newGate(opts, gs.clients.metrics)
+	}
 	return gs
 }
 

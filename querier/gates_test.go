@@ -11,9 +11,9 @@ import (
 )
 
 func TestRulesHaveTheirOwnGates(t *testing.T) {
-	const clientSlots, ruleSlots = 4, 8
+	const ruleSlots = 8
 	onTightNode(t, Options{RuleConcurrency: ruleSlots}, func(t *testing.T, n *tightNode) {
-		for _, g := range []*gates{n.gate, n.lookups, n.served, n.merges} {
+		for g, clientSlots := range map[*gates]int{n.gate: 4, n.lookups: 4, n.served: 3 + 4, n.merges: 3 + 4} {
 			taken := map[int]bool{}
 			fill := func(ctx context.Context) (admitted int) {
 				ctx, cancel := context.WithTimeout(ctx, time.Second)

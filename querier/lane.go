@@ -24,7 +24,7 @@ type ticketKind int
 const (
 	untried  ticketKind = iota // It takes any slot.
 	large                      // It takes only a regular slot.
-	follower                   // It waits for an equal query, and only has a place in the queue.
+	follower                   // It waits for an equal query that needs no slot now.
 	ticketKinds
 )
 
@@ -34,8 +34,11 @@ type ticket struct {
 	lane      *lane
 	reader    *reader
 	interrupt func()      // see gate.enter
-	timer     *time.Timer // ends its time in the slot for small queries
+	timer     *time.Timer // ends its time in a slot for small queries; nil outside of one
 	slot      int
+	// A request may lead or follow a flight. Followers never get a slot: while their leader waits, they have its kind, and give it
+	// their turns. Otherwise a shared panel would wait behind the heavy graphs of whoever asked for it first.
+	leads, follows *flight
 
 	// The remaining fields are set if it has had to wait. outcome receives nil when it has a slot, or the reason for its rejection.
 	outcome chan error
@@ -78,6 +81,7 @@ type lane struct {
 	contender
 	consumer *consumer // nil for clients without a user
 	limit    int       // of running queries; 0 means no limit
+	small    int       // queries in slots for small queries
 	readers  map[readerKey]*reader
 }
 

@@ -89,6 +89,7 @@ func (q *query) admit(ctx context.Context, own *job) (leave func(), err error) {
 	var interrupt func()
 	if own.execution != nil {
 		interrupt = own.execution.interrupt
+		ctx = context.WithValue(ctx, leadsKey{}, own.execution.flight)
 	}
 	slot, leaveGate, err := e.gate.enter(ctx, interrupt)
 	q.waited = time.Since(own.began)

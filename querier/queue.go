@@ -80,6 +80,30 @@ func (g *gate) enqueueLocked(ctx context.Context, t *ticket) error {
 		victim.outcome <- err
 	}
 
+	t.outcome = make(chan error, 1)
+	if f := t.follows; f != nil {
+		f.followers = append(f.followers, t)
+		t.kind = f.followerKind()
+	}
+	g.insertLocked(t)
+	if t.leads != nil {
+		g.setWaitingLeaderLocked(t.leads, t)
+	}
+	return nil
+}
+
+// setWaitingLeaderLocked records the ticket with which the leader of a flight waits, or nil when it no longer does.
+func (g *gate) setWaitingLeaderLocked(f *flight, leader *ticket) {
+	f.waitingLeader = leader
+	for _, t := range f.followers {
+		g.removeLocked(t)
+		t.kind = f.followerKind()
+		g.insertLocked(t)
+	}
+}
+
+// insertLocked adds a request to its reader's queue for its kind.
+func (g *gate) insertLocked(t *ticket) {
 	g.mu.lastTurn++
 	for _, c := range [...]*contender{&t.lane.contender, &t.reader.contender} {
 		for kind := range slotKinds {
@@ -92,9 +116,7 @@ func (g *gate) enqueueLocked(ctx context.Context, t *ticket) error {
 	queue := t.reader.queues[t.kind]
 	place := sort.Search(len(queue), func(i int) bool { return queue[i].began.After(t.began) })
 	t.reader.queues[t.kind] = slices.Insert(queue, place, t)
-	t.outcome = make(chan error, 1)
 	g.countWaitingLocked(t, 1)
-	return nil
 }
 
 // victimFor returns a waiting request of the reader that takes most of a limit, or nil if that would be the reader of t.
@@ -140,6 +162,16 @@ func (g *gate) withdraw(t *ticket) bool {
 }
 
 func (g *gate) dequeueLocked(t *ticket) {
+	g.removeLocked(t)
+	if f := t.follows; f != nil {
+		f.followers = slices.DeleteFunc(f.followers, func(other *ticket) bool { return other == t })
+	}
+	if t.leads != nil {
+		g.setWaitingLeaderLocked(t.leads, nil)
+	}
+}
+
+func (g *gate) removeLocked(t *ticket) {
 	queue := t.reader.queues[t.kind]
 	i := slices.Index(queue, t)
 	t.reader.queues[t.kind] = slices.Delete(queue, i, i+1)

@@ -1,8 +1,11 @@
 package querier
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -19,7 +22,7 @@ import (
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
 
-// timedNode is an engine with four slots, whose queries say how long they take.
+// timedNode is an engine with four slots by default, whose queries say how long they take.
 type timedNode struct {
 	*Engine
 	t          *testing.T
@@ -41,7 +44,7 @@ func onTimedNode(t *testing.T, opts Options, test func(*testing.T, *timedNode)) 
 			backoff.Sleep(ctx, d)
 			return ctx.Err()
 		}}
-		opts.MaxConcurrency, opts.Timeout = 4, time.Hour
+		opts.MaxConcurrency, opts.Timeout = cmp.Or(opts.MaxConcurrency, 4), time.Hour
 		var err error
 		n.Engine, err = New(unchangingStore{store}, opts)
 		require.NoError(t, err)
@@ -112,6 +115,52 @@ func TestQueryMovesToASlotThatHasBecomeFree(t *testing.T) {
 		}
 		require.Equal(t, timedOutcome{took: time.Minute}, <-n.start(t.Context(), time.Minute))
 	})
+}
+
+func TestTwoSlotsServeTwoUsers(t *testing.T) {
+	onTimedNode(t, Options{MaxConcurrency: 2}, func(t *testing.T, n *timedNode) {
+		n.start(n.as("grafana", Asker{}), time.Minute)
+		impatient, cancel := context.WithTimeout(n.as("grafana", Asker{}), time.Second)
+		defer cancel()
+		err := (<-n.start(impatient, 0)).err
+		require.ErrorContains(t, err, "query timed out in query queue")
+		require.Equal(t, Timeout, KindOf(err))
+		require.Equal(t, timedOutcome{took: time.Second}, <-n.start(n.as("other", Asker{}), time.Second))
+	})
+}
+
+func TestPeersTryTheirQueriesAtTheSameTime(t *testing.T) {
+	onTimedNode(t, Options{}, func(t *testing.T, n *timedNode) {
+		const heavy, tried = 3, 4
+		began := time.Now()
+		var admitted []func()
+		for range heavy + tried {
+			_, admission, err := serving{n.Engine, n.served}.Admit(t.Context())
+			require.NoError(t, err)
+			admitted = append(admitted, admission.Close)
+		}
+		require.Zero(t, time.Since(began))
+		time.Sleep(2 * smallQueryTimeout)
+		require.EqualValues(t, tried, testutil.ToFloat64(n.metrics.requeued))
+		for _, leave := range admitted {
+			leave()
+		}
+	})
+}
+
+func TestFollowersGiveTheirTurnsToTheLeader(t *testing.T) {
+	for shared, wait := range map[time.Duration]time.Duration{time.Millisecond: smallQueryTimeout, time.Second: time.Minute} {
+		onTimedNode(t, Options{CacheBytes: megabyte}, func(t *testing.T, n *timedNode) {
+			planner := n.as("grafana", Asker{Person: "planner"})
+			for i := range 20 {
+				n.start(planner, time.Minute+time.Duration(i))
+				if i == 10 {
+					n.start(planner, shared)
+				}
+			}
+			require.Equal(t, timedOutcome{took: wait + shared}, <-n.start(n.as("grafana", Asker{Person: "on-call"}), shared))
+		})
+	}
 }
 
 func TestEqualQueriesAreComputedOnce(t *testing.T) {
@@ -189,15 +238,20 @@ func TestExpensiveQueriesAreBounded(t *testing.T) {
 	for range 2 * periods {
 		now = now.Add(expensivePeriod)
 		log.record("modest", &Finished{Query: "up", Cost: Cost{Evaluated: minExpensive}}, now)
+		log.record("greedy", &Finished{Query: "heavy", Cost: Cost{Evaluated: time.Hour}}, now)
 		for i := range 2 * MaxExpensive {
-			log.record("greedy", &Finished{Query: fmt.Sprint(i), Cost: Cost{Evaluated: time.Hour - time.Duration(i)}}, now)
+			log.record("greedy", &Finished{Query: fmt.Sprint(i), Cost: Cost{Evaluated: time.Second}}, now)
+			if i > MaxExpensive {
+				log.record("greedy", &Finished{Query: "frequent", Cost: Cost{Evaluated: time.Second / 2}}, now)
+			}
 		}
 	}
 	all := log.since(unix(0))
 	require.Len(t, all, periods*MaxExpensive)
 	ranked := MostExpensive(all)
-	require.Equal(t, "0", ranked[0].Query)
-	require.Equal(t, "modest", ranked[MaxExpensive-1].User)
+	require.Equal(t, "heavy", ranked[0].Query)
+	require.Equal(t, "frequent", ranked[1].Query)
+	require.Len(t, slices.DeleteFunc(all, func(x Expensive) bool { return x.User != "modest" }), periods)
 }
 
 func TestCulpritIsFoundAndBlocked(t *testing.T) {
@@ -244,4 +298,17 @@ func TestWhatBlocksMatch(t *testing.T) {
 	}
 	require.ErrorContains(t, Block{User: "a", Query: " ", Reason: "r"}.Validate(), "dashboard or query")
 	require.ErrorContains(t, Block{Query: "up"}.Validate(), "reason")
+}
+
+func TestBlocksAsOperatorsCopyThem(t *testing.T) {
+	e := newTestEngine(t, &fakeStore{}, Options{})
+	long := `up{pod=~"` + strings.Repeat("pod|", shownText) + `"}`
+	for sent, copied := range map[string]string{"sum(\r\n  up\r\n)": "sum(\n  up\n)\n", long: shownQuery(long)} {
+		block := Block{Query: copied}
+		require.Empty(t, block.Warning())
+		e.SetBlocks([]Block{block})
+		require.Error(t, e.checkBlocks(nil, &Asker{}, sent))
+	}
+	require.Contains(t, Block{Query: "rate(m[$__rate_interval])"}.Warning(), "not valid PromQL")
+	require.Contains(t, Block{Dashboard: "https://grafana/d/plan/capacity"}.Warning(), "not a UID")
 }

@@ -87,6 +87,11 @@ type Running struct {
 // shownText is how many bytes of an expression are shown.
 const shownText = 4096
 
+// cutMark ends an expression that is shown in part.
+const cutMark = "..."
+
+func shownQuery(text string) string { return excerpt.Head(text, shownText, cutMark) }
+
 // running has all running and waiting queries. The gates and the waitlist limit their number.
 type running struct {
 	first uint64 // makes IDs different after a restart, and on other nodes
@@ -177,7 +182,7 @@ func (j *job) show() Running {
 			shown.Query = selectorText(s.reads)
 		}
 	}
-	shown.Query = excerpt.Head(shown.Query, shownText, "...")
+	shown.Query = shownQuery(shown.Query)
 
 	cost := j.meter.cost()
 	shown.Evaluated, shown.Samples, shown.Bytes, shown.Sending = cost.Evaluated, cost.Samples, j.held(), j.sending.Load()

@@ -2,6 +2,7 @@ package querier
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sort"
 	"sync"
@@ -10,7 +11,7 @@ import (
 )
 
 // waitlist has the queries that have run out of the node's or their user's memory, until they end: those of cheap rule groups first, then
-// those of other rules, and then the oldest.
+// those of other rules, and then those of clients, whose readers take turns.
 //
 // Queries that waited while holding memory or a slot could block each other, so they release everything and start again. That
 // alone would let them collide forever. So each one claims twice what it had reached, and starts when that much is free. A
@@ -33,6 +34,18 @@ type waitlist struct {
 		queries []*execution
 	}
 }
+
+// waiter is the state of a query on the waitlist.
+type waiter struct {
+	reader readerKey
+	bytes  int64 // that its request holds
+	// round orders the queries of clients. Each reader has one query in a round.
+	round int
+	// gaveWay is set when it has been stopped to make room for another reader.
+	gaveWay bool
+}
+
+var errGaveWay = &Error{Kind: TooMany, Err: errors.New("too many queries of this reader are waiting for memory")}
 
 const (
 	// smallShare is the inverse of the share of the memory that small queries hold if they fill all slots.
@@ -62,43 +75,109 @@ func (x *execution) outranks(other *execution) bool {
 	if x.consumer.isCheap() != other.consumer.isCheap() {
 		return x.consumer.isCheap()
 	}
+	if x.waiter != nil && other.waiter != nil && x.waiter.round != other.waiter.round {
+		return x.waiter.round < other.waiter.round
+	}
+	return x.isOlderThan(other)
+}
+
+func (x *execution) isOlderThan(other *execution) bool {
 	return int64(x.job.number-other.job.number) < 0 // The numbers may wrap around.
 }
 
 // join adds a query unless it is on the list. It returns false if the list, or the user's share of it, is full.
-func (w *waitlist) join(x *execution, bytes int64) bool {
-	if x.waitlisted {
+func (w *waitlist) join(ctx context.Context, x *execution) bool {
+	if x.waiter != nil {
 		return true
 	}
+	joining := &waiter{reader: readerOf(ctx), bytes: waitingBytes(ctx, x)}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
-	place := 0
+	if !x.job.asker.Rule {
+		for !w.hasRoomLocked(x.consumer, joining.bytes) {
+			victim := w.victimLocked(x.consumer, joining.reader)
+			if victim == nil {
+				return false
+			}
+			victim.waiter.gaveWay = true
+			victim.job.stop(errGaveWay)
+		}
+		joining.round = w.nextRoundLocked(x.consumer, joining.reader)
+	}
+	x.waiter = joining
+
+	// The queries of one reader remain in the order of their age.
+	for _, other := range slices.Backward(slices.Clone(w.mu.queries)) {
+		if other.consumer == x.consumer && other.waiter.reader == joining.reader && x.isOlderThan(other) {
+			place := w.placeLocked(other)
+			w.mu.queries = slices.Delete(w.mu.queries, place, place+1)
+			other.waiter.round, joining.round = joining.round, other.waiter.round
+			w.insertLocked(other)
+		}
+	}
+	w.insertLocked(x)
+	w.length.Add(1)
+	return true
+}
+
+func (w *waitlist) insertLocked(x *execution) {
+	w.mu.queries = slices.Insert(w.mu.queries, w.placeLocked(x), x)
+}
+
+func (w *waitlist) placeLocked(x *execution) int {
+	return sort.Search(len(w.mu.queries), func(i int) bool { return !w.mu.queries[i].outranks(x) })
+}
+
+func (w *waitlist) hasRoomLocked(c *consumer, bytes int64) bool {
 	var own, all queueUsage
-	for _, other := range w.mu.queries {
-		if other.outranks(x) {
-			place++
+	for _, x := range w.mu.queries {
+		if x.waiter.gaveWay {
+			continue
 		}
 		all.requests++
-		all.bytes += other.waitingBytes
-		if other.consumer == x.consumer {
+		all.bytes += x.waiter.bytes
+		if x.consumer == c {
 			own.requests++
-			own.bytes += other.waitingBytes
+			own.bytes += x.waiter.bytes
 		}
 	}
-	if !x.job.asker.Rule && w.exceeded(x.consumer, own, all, bytes) != "" {
-		return false
-	}
+	return w.exceeded(c, own, all, bytes) == ""
+}
 
-	w.mu.queries = slices.Insert(w.mu.queries, place, x)
-	w.length.Add(1)
-	x.waitlisted, x.waitingBytes = true, bytes
-	return true
+// victimLocked returns the last query of the consumer's reader with the most, or nil if that would be the one that joins.
+func (w *waitlist) victimLocked(c *consumer, joining readerKey) (victim *execution) {
+	counts, most := map[readerKey]int{}, 0
+	for _, x := range w.mu.queries {
+		if x.consumer != c || x.waiter.gaveWay {
+			continue
+		}
+		counts[x.waiter.reader]++
+		if n := counts[x.waiter.reader]; n > most {
+			victim, most = x, n
+		}
+	}
+	if most <= counts[joining]+1 {
+		return nil
+	}
+	return victim
+}
+
+// nextRoundLocked returns the first round after the current one in which a reader has no query. Since nobody joins the current
+// round, it ends, and no query starves.
+func (w *waitlist) nextRoundLocked(c *consumer, reader readerKey) int {
+	taken := 0 // Rules are in round 0.
+	for _, x := range w.mu.queries {
+		if taken == 0 || x.consumer == c && x.waiter.reader == reader {
+			taken = x.waiter.round
+		}
+	}
+	return taken + 1
 }
 
 // leave removes a query if it is on the list.
 func (w *waitlist) leave(x *execution) {
-	if !x.waitlisted {
+	if x.waiter == nil {
 		return
 	}
 	w.mu.Lock()
@@ -118,12 +197,13 @@ func (w *waitlist) allows(x *execution, held, free int64) bool {
 	// A user may wait for far more than it can ever hold. Towards others, its claims count only up to its share.
 	claimed := map[*consumer]int64{}
 	for _, other := range w.mu.queries {
-		if free < 0 || !other.outranks(x) {
+		isAhead := other.outranks(x)
+		if free < 0 || !isAhead && x.waiter != nil {
 			break
 		}
 		open, c := other.claim.Load()-other.held.Load(), other.consumer
 		switch {
-		case open <= 0:
+		case open <= 0, !isAhead:
 		case c == nil || c.rules || c == x.consumer:
 			free -= c.roomFor(open)
 		default:
@@ -139,8 +219,7 @@ func (w *waitlist) allows(x *execution, held, free int64) bool {
 func (w *waitlist) pollInterval(x *execution) time.Duration {
 	w.mu.RLock()
 	defer w.mu.RUnlock()
-	place := sort.Search(len(w.mu.queries), func(i int) bool { return !w.mu.queries[i].outranks(x) })
-	return memoryPollInterval * time.Duration(1+place/pollersPerInterval)
+	return memoryPollInterval * time.Duration(1+w.placeLocked(x)/pollersPerInterval)
 }
 
 // awaitMemory waits until a query that needs at least so many bytes can start again. It returns false if the query can never
@@ -152,7 +231,7 @@ func (e *Engine) awaitMemory(ctx context.Context, x *execution, need int64) bool
 	if request := AccountOf(ctx); request != nil {
 		alone += request.used.Load()
 	}
-	if !x.consumer.fits(alone, limit) || !p.waitlist.join(x, waitingBytes(ctx, x)) {
+	if !x.consumer.fits(alone, limit) || !p.waitlist.join(ctx, x) {
 		return false
 	}
 	x.job.turn.Store(false)

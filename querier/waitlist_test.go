@@ -124,6 +124,32 @@ func TestRulesAndTheOldestGetMemoryFirst(t *testing.T) {
 	})
 }
 
+func TestReadersTakeTurnsForMemory(t *testing.T) {
+	const places = 5
+	onTightNode(t, Options{MaxQueryBytes: 65 * megabyte, MaxQueued: places}, func(t *testing.T, n *tightNode) {
+		release := n.hold(50)
+		queue := func(person string) <-chan error {
+			done := n.start(AskedBy(t.Context(), Asker{Person: person}), 60)
+			time.Sleep(3 * claimInterval)
+			return done
+		}
+		var heavy []<-chan error
+		for range places {
+			heavy = append(heavy, queue("planner"))
+		}
+		other := queue("on-call")
+		require.Equal(t, TooMany, KindOf(<-heavy[places-1]))
+		require.Equal(t, 1, n.rejections())
+
+		release()
+		require.NoError(t, <-other)
+		require.Empty(t, heavy[2])
+		for _, done := range heavy[:places-1] {
+			require.NoError(t, <-done)
+		}
+	})
+}
+
 func TestLargeQueryIsNotStarved(t *testing.T) {
 	onTightNode(t, Options{}, func(t *testing.T, n *tightNode) {
 		var stream []<-chan error

@@ -26,6 +26,9 @@ func (f *File) warnings() (all []string) {
 		if user := strings.TrimSpace(block.User); user != "" && !f.users.Has(user) {
 			all = append(all, fmt.Sprintf("barograph.blocked_queries, entry %d: it blocks nothing, since barograph.access has no user %q", i+1, user))
 		}
+		if warning := block.Warning(); warning != "" {
+			all = append(all, fmt.Sprintf("barograph.blocked_queries, entry %d: %s", i+1, warning))
+		}
 	}
 	return slices.Concat(all, f.tsdb.warnings(), f.costWarnings(), f.users.Warnings())
 }
