@@ -156,9 +156,9 @@ func FuzzDecode(f *testing.F) {
 			for _, node := range x.within() {
 				switch op := node.operator.(type) {
 				case *scan:
-					newWork(&op.windowFunction, g, 5)
+					newWork(&op.windowFunction, g, 5, nil)
 				case *subquery:
-					newWork(&op.windowFunction, g, 5)
+					newWork(&op.windowFunction, g, 5, nil)
 				}
 			}
 		}

@@ -20,11 +20,12 @@ func quantileOverTime(numbers []float64) kernel {
 
 // slide calls do with the sorted values of each window. Empty windows are Absent in out.
 func (w *work) slide(do func(step int, sorted []float64), out []float64) {
+	const slowWindow = 100 // samples
 	sorted := w.sorted[:0]
 	var from, to int32 // the window in sorted
 	for i, hi := range w.hi {
 		lo := w.lo[i]
-		if hi <= lo {
+		if hi <= lo || hi-lo >= slowWindow && w.interrupted() != nil {
 			out[i] = partial.Absent
 			continue
 		}

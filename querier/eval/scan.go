@@ -159,7 +159,7 @@ type scanCursor struct {
 }
 
 func newScanCursor(r *run, x *scan, want want) *scanCursor {
-	e := &scanCursor{run: r, scan: x, want: want, work: newWork(&x.windowFunction, r.params.Grid, r.params.Lookback)}
+	e := &scanCursor{run: r, scan: x, want: want, work: newWork(&x.windowFunction, r.params.Grid, r.params.Lookback, r.interrupted)}
 	if r.params.PerStep {
 		e.steps = new(newStatistics(r.params.Grid.Steps))
 	}

@@ -78,7 +78,7 @@ func (s *subquery) open(r *run) (func() cursor, error) {
 
 	r.annotate = func(to *annotations.Annotations) { s.annotate(r, to) }
 	newCursor := func() cursor {
-		return &subqueryCursor{subquery: s, run: r, work: newWork(&s.windowFunction, r.params.Grid, r.params.Lookback)}
+		return &subqueryCursor{subquery: s, run: r, work: newWork(&s.windowFunction, r.params.Grid, r.params.Lookback, r.interrupted)}
 	}
 	return newCursor, nil
 }

@@ -30,6 +30,8 @@ type work struct {
 	sorted    []float64
 	abscissas []float64
 	sums      []float64
+	// interrupted lets a slow function give up in the middle of a series. The worker then reports its error.
+	interrupted func() error
 }
 
 // works are reused by later queries: a day of a single series takes 100 KB, and clearing that takes as long as a tenth of the
@@ -44,9 +46,9 @@ const keepValues = 64 << 10
 type stepRange struct{ from, to, stride int }
 
 // newWork returns the work for a function. The caller must release it.
-func newWork(f *windowFunction, g Grid, lookback int64) *work {
+func newWork(f *windowFunction, g Grid, lookback int64, interrupted func() error) *work {
 	w, steps := works.Get().(*work), g.Steps
-	w.even = stepRange{}
+	w.even, w.interrupted = stepRange{}, interrupted
 	w.step, w.window, w.offset, w.seconds = g.Step, f.reach(lookback), f.offset(g), f.seconds
 	w.lo, w.hi, w.allEnds = resized(w.lo, steps), resized(w.hi, steps), resized(w.allEnds, steps)
 	for i := range w.allEnds {
@@ -75,6 +77,7 @@ func (w *work) release() {
 	}
 	clear(w.spans[:cap(w.spans)])
 	w.columns = columns{times: w.times[:0], values: w.values[:0], spans: w.spans[:0]}
+	w.interrupted = nil
 	works.Put(w)
 }
 
