@@ -144,6 +144,12 @@ var commands = []*command{
 		},
 	},
 	{
+		name: "cold", summary: "count the disk reads of graphs whose samples are not in the page cache",
+		shared: []string{"targets", "baseline"},
+		own:    (*settings).coldFlags,
+		run:    func(s *settings, ctx context.Context, out io.Writer) error { return s.runCold(ctx, out, s.cold) },
+	},
+	{
 		name: "aged", summary: "build a store with a long history, and measure moves, repair and other copies of it, or queries of a year",
 		shared: []string{"seed"},
 		own:    (*settings).agedFlags,

@@ -39,6 +39,7 @@ func (d *crowdDeployment) start(ctx context.Context, t target, l layout, dir str
 		return err
 	}
 
+	t.env = nil
 	t.args = func(dir, addr string) ([]string, error) {
 		if !t.isBarograph() {
 			return []string{"-storageDataPath=" + dir, "-httpListenAddr=" + addr}, nil

@@ -75,6 +75,11 @@
 //
 //	history ──► [idle] ──► [dashboards are opened] ──► [refreshed] ──► [refreshed beside late samples] ──► [a heavy reader]
 //
+// The command "cold" reads the counters of the block device, so nothing else should use that. Before each measurement it evicts the
+// server's files from the page cache. Barograph is also measured with half the shards, as on one of six nodes:
+//
+//	days ──► [seal] ──► the last six hours ──► flush, restart ──► [each panel] ──► [the same, warm]
+//
 // In "live", a million series arrive in real time, at a single node or a cluster:
 //
 //	scrapes, spread evenly over ten seconds ──► [series are created] ──► [measured] ──► check that all samples are stored

@@ -29,6 +29,7 @@ type settings struct {
 	soak             soakRun
 	overload         overloadRun
 	crowd            crowdRun
+	cold             coldRun
 	aged             agedRun
 }
 
@@ -154,11 +155,18 @@ func (s *settings) crowdFlags(fs *flag.FlagSet) {
 	fs.DurationVar(&s.crowd.refresh, "refresh", 30*time.Second, "time in which all people refresh; they open their dashboards in a sixth of it")
 }
 
+func (s *settings) coldFlags(fs *flag.FlagSet) {
+	fs.IntVar(&s.cold.wide, "large", 50_000, "series of the large metric; 2,000 other metrics have about as many together")
+	fs.IntVar(&s.cold.days, "days", 2, "sealed days")
+	fs.BoolVar(&s.cold.onlyFlush, "flush", false, "instead of queries, measure one flush of all series in Barograph")
+}
+
 func (s *settings) agedFlags(fs *flag.FlagSet) {
 	fs.StringVar(&s.aged.parts, "parts", "move,repair,standby,active,backup,restore,export", "copies to measure, or none to only build the store; there is also drill, which adds, replaces, drains and kills nodes, and queries, which runs alone on the stores of -sets")
 	fs.IntVar(&s.aged.history.Days, "days", 399, "age of the store")
 	fs.IntVar(&s.aged.history.RawDays, "raw-days", 30, "retention of raw samples; older ones are downsampled to 5 minutes")
 	fs.IntVar(&s.aged.history.Lasting, "lasting", 200, "series that exist all the time")
+	fs.IntVar(&s.aged.history.Metrics, "metrics", 1, "metrics of unequal sizes among which half of the lasting series are divided")
 	fs.IntVar(&s.aged.history.Pods, "pods", 50, "pods that start on each day, with three series each")
 	fs.DurationVar(&s.aged.history.PodLife, "pod-life", oneDay, "time for which a pod runs")
 	fs.DurationVar(&s.aged.history.Interval, "interval", time.Minute, "time between samples; above 75s they are too few to become windows")

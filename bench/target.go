@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -43,6 +44,7 @@ func targets(barograph string, names []string) ([]target, error) {
 	all := []target{
 		{
 			name: "barograph", binary: barograph, write: "/api/v1/write", ready: "/-/ready",
+			env: []string{"GOMEMLIMIT=" + cmp.Or(os.Getenv("GOMEMLIMIT"), "6GiB")}, // Above that, its buffers grow with the machine.
 			args: func(dir, addr string) ([]string, error) {
 				return []string{
 					"serve", "--storage.path=" + dir, "--web.listen-address=" + addr, "--web.enable-admin-api",

@@ -24,6 +24,8 @@ type History struct {
 	Days, RawDays int
 	// Lasting is the number of series that exist all the time.
 	Lasting int
+	// Metrics is the number of metrics of unequal sizes among which the lasting gauges are divided. With 0, they have one.
+	Metrics int
 	// Pods is the number of pods that start on each day, and PodLife how long each of them runs.
 	Pods    int
 	PodLife time.Duration

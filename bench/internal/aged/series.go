@@ -56,7 +56,7 @@ func (h History) sources(period series.Span) (all []source) {
 		if i%2 == 0 {
 			all = append(all, target.with(counter, "node_cpu_seconds_total", pairs))
 		} else {
-			all = append(all, target.with(gauge, "node_memory_MemAvailable_bytes", pairs))
+			all = append(all, target.with(gauge, h.gaugeName(i), pairs))
 		}
 	}
 
@@ -72,6 +72,15 @@ func (h History) sources(period series.Span) (all []source) {
 		}
 	}
 	return all
+}
+
+// gaugeName returns the metric of a lasting gauge. The sizes of the metrics follow Zipf's law.
+func (h History) gaugeName(i int) string {
+	const name = "node_memory_MemAvailable_bytes"
+	if rank := int(math.Pow(float64(max(h.Metrics, 0)+1), float64(i)/float64(h.Lasting))); rank > 1 {
+		return fmt.Sprint(name, "_", rank)
+	}
+	return name
 }
 
 // PodAt returns the name of a pod that starts at a midnight (UTC).
