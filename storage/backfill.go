@@ -226,7 +226,7 @@ func (b *backfill) compare(ctx context.Context, p period, list []chunk.Series) e
 			n *= 2
 		}
 	}
-	return nil
+	return b.out.finishAll()
 }
 
 // own selects at least this node's samples that share a window with those of the series, and returns the memory that this took.

@@ -341,7 +341,7 @@ func TestBackfillStaysRaw(t *testing.T) {
 		db := run(t, vfs.NewMem(), opts)
 		db.backfill(t, encoded(t, named("m"), theirs, 0))
 		require.Equal(t, []keys.Tier{keys.Raw}, db.tiers())
-		require.Zero(t, db.maintenance.format)
+		require.Zero(t, db.maintenance.format&withWindows)
 	})
 }
 

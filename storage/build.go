@@ -26,9 +26,10 @@ func flushBits(series int, shardBits uint8) uint8 {
 // time, so most cores are left to writes and queries.
 func encodingWorkers(series, cores int) int {
 	const minSeriesPerWorker = 8 << 10
-	share := min(max(cores/4, 2), cores)
-	return min(share, 1+series/minSeriesPerWorker)
+	return min(maintenanceWorkers(cores), 1+series/minSeriesPerWorker)
 }
+
+func maintenanceWorkers(cores int) int { return min(max(cores/4, 2), cores) }
 
 // building is the state of a flush that writes tables.
 type building struct {
@@ -45,6 +46,7 @@ func (db *DB) build(ctx context.Context, f *head.Flush, m flushCursor) (_ []*blo
 	b := building{db: db, interrupted: db.interruption(ctx), builders: map[int64]*block.Builder{}, meta: block.Meta{
 		Part:           keys.Part{Tier: keys.Raw, Seq: db.maintenance.nextSeq},
 		ShardBits:      db.ShardBits(),
+		BandBits:       db.flushBandBits(),
 		FlushedBefore:  m.before,
 		FlushedSegment: m.segment,
 	}}
@@ -95,8 +97,20 @@ func (b *building) addShards(f *head.Flush, shards *series.ShardSet) error {
 			}
 		}
 	}
-	for _, builder := range b.builders {
-		if err := builder.Spill(); err != nil {
+	return b.spill()
+}
+
+// maxOpenTables limits the open files of a flush. After a backfill it may write thousands of slots.
+const maxOpenTables = 32
+
+// spill writes what the builders have collected. Only those of the newest slots continue their tables afterwards.
+func (b *building) spill() error {
+	for i, start := range slices.Sorted(maps.Keys(b.builders)) {
+		err := b.builders[start].Spill()
+		if err == nil && i <= len(b.builders)-maxOpenTables {
+			err = b.builders[start].CloseTable()
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -186,6 +200,12 @@ func (db *DB) ingestBuilt(ctx context.Context, built builtParts) error {
 
 	if err := db.storeRoom(); err != nil {
 		return err
+	}
+	if slices.ContainsFunc(built.parts, func(p *part) bool { return p.Meta().BandBits > 0 }) {
+		// Release 0.6.0 would take their headers for corrupt ones.
+		if err := db.mark(withBands); err != nil {
+			return err
+		}
 	}
 	if err := db.store.Ingest(ctx, built.tables); err != nil {
 		return fmt.Errorf("ingest %d parts: %w", len(built.parts), err)

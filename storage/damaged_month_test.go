@@ -39,7 +39,7 @@ func TestCorruptDailyWindowsAreRebuilt(t *testing.T) {
 		return found[0].Chunks[0].Width()
 	}
 
-	row := keys.AppendChunk(nil, db.parts.snapshot()[0].days.Meta().Part, ls.Fingerprint().Shard(db.ShardBits()), 0)
+	row := keys.AppendChunk(nil, db.parts.snapshot()[0].days.Meta().Part, ls.Fingerprint().Shard(db.ShardBits()-narrowBandBits)<<narrowBandBits, 0)
 	require.NoError(t, db.store.Set(row, []byte{255, 255, 255}, pebble.Sync))
 	for range 2 {
 		require.Equal(t, widths[keys.M5], width())

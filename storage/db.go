@@ -58,6 +58,7 @@ type DB struct {
 	head  *head.Head
 	// changes records changes of what a selection returns.
 	changes *changes.Log
+	readers readerPool
 	journal journal
 	// encoder encodes frames for the log.
 	encoder    *frame.Encoder
@@ -235,9 +236,9 @@ func (db *DB) openStore() error {
 		db.background("open store", fmt.Errorf("the manifest ends with an incomplete record of %d bytes", torn))
 	}
 	db.cache = block.NewCache(db.opts.CacheBytes, db.opts.Registerer)
-	store, err := pebble.Open(db.path(storeDir), block.PebbleOptions(db.storeFS(), db.opts.CacheBytes, func(err error) {
-		db.background("keep the store", err)
-	}))
+	options := block.PebbleOptions(db.storeFS(), db.opts.CacheBytes, func(err error) { db.background("keep the store", err) })
+	options.MaxOpenFiles = db.opts.OpenTables
+	store, err := pebble.Open(db.path(storeDir), options)
 	if err != nil {
 		return fmt.Errorf("open store: %w", err)
 	}

@@ -7,7 +7,7 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/barograph-db/barograph/storage/block"
@@ -390,7 +390,6 @@ func (db *DB) downsample(ctx context.Context, job downsampleJob) error {
 
 // downsampleTo is condense for windows of a width. It adds the number of samples that it leaves out to ignored.
 func downsampleTo(width int64, ignored *int64) finisher {
-	var counting sync.Mutex
 	return func(s chunk.Series) (out, days []chunk.Chunk, err error) {
 		chunks, err := chunk.Compact(make([]chunk.Chunk, 0, len(s.Chunks)), s.Chunks)
 		if err == nil && s.Labels.IsDelta() {
@@ -406,9 +405,7 @@ func downsampleTo(width int64, ignored *int64) finisher {
 		if err != nil {
 			return nil, nil, err
 		}
-		counting.Lock()
-		*ignored += n
-		counting.Unlock()
+		atomic.AddInt64(ignored, n)
 		if s.Labels.IsDelta() {
 			chunk.DropWindowStarts(out)
 			chunk.DropWindowStarts(days)

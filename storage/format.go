@@ -21,7 +21,8 @@ const (
 	withStarts      = 8  // packed start timestamps, series of deltas, or retention by selector
 	withChanges     = 16 // the change log in the WAL
 	withCorrections = 32 // tombstones with corrections
-	newestFormat    = formatVersion + withWindows + withDeltas + withWidths + withStarts + withChanges + withCorrections
+	withBands       = 64 // parts whose bands have several shards
+	newestFormat    = formatVersion + withWindows + withDeltas + withWidths + withStarts + withChanges + withCorrections + withBands
 )
 
 // checkFormat rejects a directory with a newer format or another number of shards, and marks a new one. It sets the

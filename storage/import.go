@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"runtime"
 	"slices"
 	"unsafe"
 
@@ -60,13 +61,25 @@ type importing struct {
 	parts  map[keys.Part]*importedPart // without sequence numbers
 	bytes  int64
 	format byte // what the data directory must be marked with
+
+	workers         int
+	unfinished      []unfinishedSeries
+	unfinishedBytes int64
+}
+
+// unfinishedSeries is a series that waits for the workers.
+type unfinishedSeries struct {
+	chunk.Series
+	part   keys.Part
+	finish finisher
+	days   []chunk.Chunk
 }
 
 // importedPart has the series of a part that is yet to be written and, if it is downsampled, their one-day windows.
 type importedPart struct{ series, days []chunk.Series }
 
 func (db *DB) newImporting(info *ImportInfo, cause changes.Cause) *importing {
-	return &importing{db: db, info: info, cause: cause, parts: map[keys.Part]*importedPart{}}
+	return &importing{db: db, info: info, cause: cause, parts: map[keys.Part]*importedPart{}, workers: maintenanceWorkers(runtime.GOMAXPROCS(0))}
 }
 
 // add adds a series to the raw parts of the days on which its chunks begin.
@@ -92,13 +105,38 @@ func (in *importing) addTo(name keys.Part, s chunk.Series, finish finisher) erro
 		return err
 	}
 	s = left[0]
-	days := s
-	if s.Chunks, days.Chunks, err = finish(s); err != nil {
-		return fmt.Errorf("import chunks of %s: %w", s.Labels, err)
-	}
-	if len(s.Chunks) == 0 {
+	s.Chunks = slices.Clone(s.Chunks) // The caller may reuse the list.
+	in.unfinished = append(in.unfinished, unfinishedSeries{Series: s, part: name, finish: finish})
+	in.unfinishedBytes += memoryOf(s)
+	if in.unfinishedBytes < int64(in.workers)*mergeWorkerBytes {
 		return nil
 	}
+	return in.finishAll()
+}
+
+// finishAll finishes the series that wait for it, and adds them to their parts. Computing windows is most of the work of a move.
+func (in *importing) finishAll() error {
+	err := withWorkers(in.workers, in.unfinished, func(s *unfinishedSeries) (err error) {
+		if s.Chunks, s.days, err = s.finish(s.Series); err != nil {
+			return fmt.Errorf("import chunks of %s: %w", s.Labels, err)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+
+	for _, s := range in.unfinished {
+		if len(s.Chunks) > 0 {
+			in.addFinished(s.part, s.Series, chunk.Series{Fingerprint: s.Fingerprint, Labels: s.Labels, Chunks: s.days})
+		}
+	}
+	clear(in.unfinished)
+	in.unfinished, in.unfinishedBytes = in.unfinished[:0], 0
+	return nil
+}
+
+func (in *importing) addFinished(name keys.Part, s, days chunk.Series) {
 	p := in.parts[name]
 	if p == nil {
 		p = &importedPart{}
@@ -120,7 +158,6 @@ func (in *importing) addTo(name keys.Part, s chunk.Series, finish finisher) erro
 			in.format |= withWidths
 		}
 	}
-	return nil
 }
 
 // memoryOf returns the memory that a series takes.
@@ -135,8 +172,8 @@ func memoryOf(s chunk.Series) int64 {
 // write writes the collected series as parts. Flushes, seals and deletions are excluded while a part gets its number and is
 // ingested, since deletions depend on the numbers.
 func (in *importing) write(ctx context.Context) error {
-	if len(in.parts) == 0 {
-		return nil
+	if err := in.finishAll(); err != nil || len(in.parts) == 0 {
+		return err
 	}
 	db := in.db
 	if err := db.beginMaintenance(); err != nil {
@@ -200,7 +237,7 @@ func (in *importing) spans() (spans []series.Span) {
 func (in *importing) build(seq uint32) (builders []*block.Builder, err error) {
 	add := func(name keys.Part, all []chunk.Series) error {
 		// None of it is in the log, so the part has no mark.
-		b := in.db.newBuilder(block.Meta{Part: name, ShardBits: in.db.ShardBits()})
+		b := in.db.newBuilder(block.Meta{Part: name, ShardBits: in.db.ShardBits(), BandBits: in.db.importBandBits(all)})
 		builders = append(builders, b)
 		for _, s := range all {
 			if err := b.Add(s); err != nil {

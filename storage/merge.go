@@ -26,6 +26,7 @@ type merge struct {
 	inputs   []*part
 	stones   []*tombstone
 	expired  []expiry.History // of each input
+	bandBits uint8
 	builders []*block.Builder
 	finish   finisher
 	// copyable are the inputs whose windows of a day are scanned, after all inputs.
@@ -34,7 +35,8 @@ type merge struct {
 
 // newMerge prepares the merge of a job. The caller holds the maintenance lock, which the merge itself does not need.
 func (db *DB) newMerge(job rewriteJob) *merge {
-	m := &merge{db: db, inputs: job.inputs, stones: db.deletes.all(), builders: db.resultBuilders(job), finish: job.finish}
+	m := &merge{db: db, inputs: job.inputs, stones: db.deletes.all(), bandBits: db.mergeBandBits(job.inputs), finish: job.finish}
+	m.builders = db.resultBuilders(job, m.bandBits)
 	if m.finish == nil {
 		m.finish = finisherOf(job.as.Tier)
 	}
@@ -66,7 +68,7 @@ func (m *merge) run(interrupted func() error) (builtParts, error) {
 
 	batch := &mergeBatch{db: m.db, builders: m.builders, finish: m.finish, workers: encodingWorkers(maxSeries, runtime.GOMAXPROCS(0))}
 	var chunks []chunk.Chunk
-	err := block.Scan(m.db.store, scanned, func(pieces []block.Piece) (err error) {
+	err := block.ScanInBands(m.db.store, scanned, m.bandBits, func(pieces []block.Piece) (err error) {
 		if err := interrupted(); err != nil {
 			return err
 		}

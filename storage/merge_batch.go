@@ -71,12 +71,7 @@ func (b *mergeBatch) cloneChunks(chunks []chunk.Chunk) []chunk.Chunk {
 
 // write finishes the pending series, and appends them to the builders.
 func (b *mergeBatch) write() error {
-	var taken atomic.Int64
-	var workers errgroup.Group
-	for range b.workers {
-		workers.Go(func() error { return b.finishSome(&taken) })
-	}
-	if err := workers.Wait(); err != nil {
+	if err := withWorkers(b.workers, b.pending, b.finishOne); err != nil {
 		if errors.Is(err, chunk.ErrCorrupt) {
 			b.db.metrics.corruptions.Inc()
 		}
@@ -96,18 +91,31 @@ func (b *mergeBatch) write() error {
 	return nil
 }
 
-// finishSome finishes one pending series after the other, until the workers have taken all.
-func (b *mergeBatch) finishSome(taken *atomic.Int64) (err error) {
-	for i := taken.Add(1) - 1; i < int64(len(b.pending)); i = taken.Add(1) - 1 {
-		s := &b.pending[i]
-		if s.finished {
-			continue
-		}
-		if s.Chunks, s.days, err = b.finish(s.Series); err != nil {
-			return fmt.Errorf("merge chunks of %s: %w", s.Labels, err)
-		}
+func (b *mergeBatch) finishOne(s *mergedSeries) (err error) {
+	if s.finished {
+		return nil
+	}
+	if s.Chunks, s.days, err = b.finish(s.Series); err != nil {
+		return fmt.Errorf("merge chunks of %s: %w", s.Labels, err)
 	}
 	return nil
+}
+
+// withWorkers calls do for all items, in so many goroutines, and returns the first error.
+func withWorkers[T any](workers int, items []T, do func(*T) error) error {
+	var taken atomic.Int64
+	var group errgroup.Group
+	for range min(workers, len(items)) {
+		group.Go(func() error {
+			for i := taken.Add(1) - 1; i < int64(len(items)); i = taken.Add(1) - 1 {
+				if err := do(&items[i]); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+	}
+	return group.Wait()
 }
 
 func (b *mergeBatch) append(s mergedSeries) error {

@@ -44,6 +44,9 @@ type Options struct {
 	// MaySummarize reports whether new parts may record which series they have on each day and with each label name, which releases
 	// up to 0.5 do not know; nil always allows it.
 	MaySummarize func() bool
+	// MayUseBands reports whether new parts may keep the series of a metric together across shards, which releases up to 0.6 can't
+	// read; nil always allows it.
+	MayUseBands func() bool
 	// DurableChanges reports whether the WAL should keep what Writes and History report, which releases up to 0.4 can't read.
 	// Once it does, it goes on doing so. nil never asks for it.
 	DurableChanges func() bool
@@ -77,6 +80,8 @@ type Options struct {
 	ReserveBytes int64
 	// CacheBytes is the size of Pebble's block cache; default 64 MiB.
 	CacheBytes int64
+	// OpenTables is the number of files of parts that are kept open; default 1000.
+	OpenTables int
 	// MaxExemplars is the number of exemplars kept; default 100,000. A negative value keeps none.
 	MaxExemplars int
 	// ShardBits: there are 1<<ShardBits shards. The default is that of an existing directory, and 8 for a new one. Open

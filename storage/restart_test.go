@@ -123,7 +123,7 @@ func TestForeignDirectory(t *testing.T) {
 	require.NoError(t, db.store.Set(keys.Format(), []byte{newestFormat + 1, 8}, pebble.Sync))
 	db.stop()
 	_, err = Open("data", Options{FS: mem})
-	require.ErrorContains(t, err, "has format 66; this version reads 2 to 65")
+	require.ErrorContains(t, err, "has format 130; this version reads 2 to 129")
 }
 
 func write(t *testing.T, fs vfs.FS, path, text string) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"math"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -82,7 +83,7 @@ func TestRetentionByTime(t *testing.T) {
 	require.NoError(t, set.Close())
 
 	// A reader's list still has the part.
-	found, err := db.selectPart(oldest, everything(oldest.Meta()), nil, db.policies.Load(), map[*part]bool{})
+	found, err := db.selectPart(oldest, everything(oldest.Meta()), nil, db.policies.Load(), new(sync.Map))
 	require.NoError(t, err)
 	require.Empty(t, found)
 

@@ -81,8 +81,8 @@ func (db *DB) rewrite(ctx context.Context, job rewriteJob) (*part, error) {
 }
 
 // resultBuilders returns the builder of the new part and, if that is downsampled, the builder of its one-day windows.
-func (db *DB) resultBuilders(job rewriteJob) []*block.Builder {
-	m := block.Meta{Part: job.as, ShardBits: db.ShardBits()}
+func (db *DB) resultBuilders(job rewriteJob, bandBits uint8) []*block.Builder {
+	m := block.Meta{Part: job.as, ShardBits: db.ShardBits(), BandBits: bandBits}
 	for _, p := range job.inputs {
 		m.Replaces = append(m.Replaces, p.Meta().Part)
 		// The log does not need their marks any more. The last mark is kept so that segment numbers keep growing.
@@ -94,7 +94,7 @@ func (db *DB) resultBuilders(job rewriteJob) []*block.Builder {
 
 	builders := []*block.Builder{db.newBuilder(m)}
 	if job.as.Tier != keys.Raw {
-		builders = append(builders, db.newBuilder(block.Meta{Part: daysOf(job.as), ShardBits: m.ShardBits}))
+		builders = append(builders, db.newBuilder(block.Meta{Part: daysOf(job.as), ShardBits: m.ShardBits, BandBits: bandBits}))
 	}
 	return builders
 }

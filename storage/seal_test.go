@@ -165,13 +165,15 @@ func TestSelectFromSealedMeanwhile(t *testing.T) {
 	old := db.parts.snapshot()
 	require.NoError(t, db.Seal(ctx))
 	sealed := db.parts.snapshot()[0]
-	read := map[*part]bool{}
+	read := new(sync.Map)
 	for i, p := range old {
 		run, err := db.selectPart(p, everything(sealed.Meta()), nil, db.policies.Load(), read)
 		require.NoError(t, err)
 		require.Equal(t, i == 0, len(run) > 0)
 	}
-	require.Equal(t, map[*part]bool{sealed: true}, read)
+	for p := range read.Range {
+		require.Same(t, sealed, p)
+	}
 }
 
 // Maintenance seals one day at each call, the oldest first, and late samples after a wait.
@@ -242,7 +244,7 @@ func TestFullDiskWhileSealing(t *testing.T) {
 	ctx := context.Background()
 	for n := int64(1); ; n++ {
 		o := &outage{err: syscall.ENOSPC, first: n, path: buildDir, kinds: map[errorfs.OpKind]bool{
-			errorfs.OpCreate: true, errorfs.OpFileWrite: true, errorfs.OpFileSync: true,
+			errorfs.OpCreate: true, errorfs.OpFileWrite: true, errorfs.OpFileSync: true, errorfs.OpFileSyncData: true,
 		}}
 		o.over.Store(true)
 		db := run(t, errorfs.Wrap(vfs.NewMem(), o), Options{Retention: century})

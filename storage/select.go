@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"unsafe"
 
 	"github.com/prometheus/prometheus/model/labels"
@@ -53,24 +54,11 @@ func (db *DB) selectSeries(ctx context.Context, sel series.Selector, withHead bo
 			return nil, fmt.Errorf("select from head: %w", err)
 		}
 	}
-	read := map[*part]bool{} // successors that were read
-	parts, oldest := db.parts.overlapping(sel.Mint, sel.Maxt), db.head.OldestSample()
-	ahead := db.shareReadAhead(sel, parts)
-	for i, p := range parts {
-		if err := ctx.Err(); err != nil {
-			return nil, err
-		}
-		sel := sel
-		sel.Days = sel.Days && alone(parts, i, oldest)
-		if ahead != nil {
-			sel.ReadAhead = &ahead[i]
-		}
-		run, err := db.selectPart(p, sel, stones, policies, read)
-		if err != nil {
-			return nil, err
-		}
-		runs = append(runs, run)
+	ofParts, err := db.selectParts(ctx, sel, stones, policies)
+	if err != nil {
+		return nil, err
 	}
+	runs = append(runs, ofParts...)
 	if err := takeJoin(sel, runs); err != nil {
 		return nil, err
 	}
@@ -86,9 +74,38 @@ func (db *DB) selectSeries(ctx context.Context, sel series.Selector, withHead bo
 	return found, nil
 }
 
+// selectParts returns a run for each part in the time range.
+func (db *DB) selectParts(ctx context.Context, sel series.Selector, stones []*tombstone, policies *policies) ([][]chunk.Series, error) {
+	parts, oldest := db.parts.overlapping(sel.Mint, sel.Maxt), db.head.OldestSample()
+	if len(parts) == 0 {
+		return nil, nil
+	}
+	ahead := db.shareReadAhead(sel, parts)
+
+	// Nobody waits for a copy, and each of its readers would need memory for symbols.
+	maxReaders := maxReadersOfOne
+	if sel.Bulk || len(sel.Matchers) == 0 {
+		maxReaders = 1
+	}
+
+	runs, readSuccessors := make([][]chunk.Series, len(parts)), new(sync.Map)
+	return runs, db.readers.each(len(parts), maxReaders, func(i int) (err error) {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		sel := sel
+		sel.Days = sel.Days && alone(parts, i, oldest)
+		if ahead != nil {
+			sel.ReadAhead = &ahead[i]
+		}
+		runs[i], err = db.selectPart(parts[i], sel, stones, policies, readSuccessors)
+		return err
+	})
+}
+
 // selectPart selects from a part or, if it is gone, from its successor, unless that was already read.
 func (db *DB) selectPart(
-	listed *part, sel series.Selector, stones []*tombstone, policies *policies, read map[*part]bool,
+	listed *part, sel series.Selector, stones []*tombstone, policies *policies, readSuccessors *sync.Map,
 ) ([]chunk.Series, error) {
 	p := listed.acquire()
 	if p == nil {
@@ -96,10 +113,9 @@ func (db *DB) selectPart(
 	}
 	defer p.release()
 	if p != listed {
-		if read[p] {
+		if _, read := readSuccessors.LoadOrStore(p, true); read {
 			return nil, nil
 		}
-		read[p] = true
 	}
 	m := p.Meta()
 	stones = reaching(stones, m)

@@ -30,6 +30,7 @@ type Builder struct {
 	tables  tables
 	header  *header
 	times   *timesWriter
+	bands   bandWriter
 	entries []entry // since the last Spill
 	copied  int     // bytes that Append has allocated for them
 	last    entry   // the last series that was spilled, without chunks
@@ -56,31 +57,43 @@ const (
 	chunkBytes = 80
 )
 
-// compareEntries compares series by their order in a part: by shard, metric and labels.
-func compareEntries(shardBits uint8, x, y *entry) int {
-	if c := cmp.Compare(x.fingerprint.Shard(shardBits), y.fingerprint.Shard(shardBits)); c != 0 {
+// partOrder is the order of the series in a part: by band, metric, shard and labels.
+type partOrder struct{ shardBits, bandBits uint8 }
+
+func (m *Meta) order() partOrder { return partOrder{shardBits: m.ShardBits, bandBits: m.BandBits} }
+
+func (o partOrder) compare(x, y *entry) int {
+	a, b := x.fingerprint.Shard(o.shardBits), y.fingerprint.Shard(o.shardBits)
+	if c := cmp.Compare(a>>o.bandBits, b>>o.bandBits); c != 0 {
 		return c
 	}
 	if c := bytes.Compare(x.metric, y.metric); c != 0 {
 		return c
 	}
+	if a != b {
+		return cmp.Compare(a, b)
+	}
 	return series.CompareBytes(x.labels, y.labels)
 }
 
-// NewBuilder returns a builder of the part that meta names. Of meta it uses Part, ShardBits, the flush mark and Replaces.
+func entryOf(s chunk.Series) entry {
+	return entry{fingerprint: s.Fingerprint, labels: s.Labels, chunks: s.Chunks, metric: s.Labels.Get(model.MetricNameLabel)}
+}
+
+// NewBuilder returns a builder of the part that meta names. Of meta it uses Part, ShardBits, BandBits, the flush mark and Replaces.
 // Tables are written to dir in the format of db.
 func NewBuilder(fs vfs.FS, dir string, db *pebble.DB, meta Meta) *Builder {
 	p := meta.Part
 	return &Builder{
 		times: newTimesWriter(),
 		tables: tables{
-			fs: fs, dir: dir, format: db.TableFormat(), large: shardTableBytes,
+			fs: fs, dir: dir, format: db.TableFormat(), large: bandTableBytes,
 			name: fmt.Sprintf("%s-%d-%d", p.Tier, p.Start, p.Seq),
 		},
 		index:       newCollector(),
 		appendLimit: appendBytes, collectorLimit: maxCollectorBytes,
 		header: &header{starts: []uint32{0}, Meta: Meta{
-			Part: p, ShardBits: meta.ShardBits, MinT: math.MaxInt64, MaxT: math.MinInt64,
+			Part: p, ShardBits: meta.ShardBits, BandBits: meta.BandBits, MinT: math.MaxInt64, MaxT: math.MinInt64,
 			FlushedBefore: meta.FlushedBefore, FlushedSegment: meta.FlushedSegment, Replaces: meta.Replaces,
 		}},
 	}
@@ -105,9 +118,7 @@ func (b *Builder) Add(s chunk.Series) error {
 	if !slices.IsSortedFunc(s.Chunks, byStart) {
 		s.Chunks = joinChunks(s.Chunks, nil)
 	}
-	b.entries = append(b.entries, entry{
-		fingerprint: s.Fingerprint, labels: s.Labels, chunks: s.Chunks, metric: s.Labels.Get(model.MetricNameLabel),
-	})
+	b.entries = append(b.entries, entryOf(s))
 	return nil
 }
 
@@ -137,10 +148,18 @@ func (b *Builder) Append(s chunk.Series) (err error) {
 }
 
 // Spill writes the chunks of the series added since the last call and releases the series. They must all come after the previous
-// ones in the order of a part, as those of higher shards do. After an error no files are left, and the builder can't be used any
+// ones in the order of a part, as those of higher bands do. After an error no files are left, and the builder can't be used any
 // more.
 func (b *Builder) Spill() error {
 	if err := b.spill(); err != nil {
+		return b.fail(err)
+	}
+	return nil
+}
+
+// CloseTable ends the current table, so that the builder has no open file until it spills again. After an error no files are left.
+func (b *Builder) CloseTable() error {
+	if err := b.tables.cut(); err != nil {
 		return b.fail(err)
 	}
 	return nil
@@ -188,6 +207,7 @@ func (b *Builder) write() error {
 		return err
 	}
 	b.entries = nil
+	b.bands.endBand(b.header)
 	if err := b.writeIndex(); err != nil {
 		return err
 	}
@@ -221,6 +241,9 @@ func (b *Builder) writeIndex() (err error) {
 		if err := b.summary.write(w, &h.Meta); err != nil {
 			return err
 		}
+	}
+	if err := b.bands.write(w, h); err != nil {
+		return err
 	}
 	return b.tables.cut()
 }
@@ -263,7 +286,7 @@ func (b *Builder) spill() error {
 		return err
 	}
 	b.order()
-	if first := &b.entries[0]; b.header.Series > 0 && compareEntries(b.header.ShardBits, &b.last, first) >= 0 {
+	if first := &b.entries[0]; b.header.Series > 0 && b.header.order().compare(&b.last, first) >= 0 {
 		return fmt.Errorf("series %s comes after %s, which is out of order", first.labels, b.last.labels)
 	}
 	if err := b.times.survey(b.entries); err != nil {
@@ -272,7 +295,8 @@ func (b *Builder) spill() error {
 	b.key = keys.AppendChunk(b.key[:0], b.header.Part, 0, 0)
 	for i := range b.entries {
 		e, ordinal := &b.entries[i], uint32(b.header.Series)
-		if b.count(e, ordinal) {
+		b.count(e)
+		if b.bands.add(b.header, e.fingerprint.Shard(b.header.ShardBits), ordinal) {
 			if err := b.tables.cutLarge(); err != nil {
 				return err
 			}
@@ -302,16 +326,19 @@ func (b *Builder) check() error {
 	if h.ShardBits > maxShardBits {
 		return fmt.Errorf("%d shard bits", h.ShardBits)
 	}
+	if h.BandBits > min(h.ShardBits, MaxBandBits) {
+		return fmt.Errorf("%d band bits with %d shard bits", h.BandBits, h.ShardBits)
+	}
 	if len(h.Replaces) > MaxReplaces {
 		return fmt.Errorf("it replaces %d parts", len(h.Replaces))
 	}
 	return nil
 }
 
-// order sorts the new series by (shard, metric, labels) and merges duplicates.
+// order sorts the new series and merges duplicates.
 func (b *Builder) order() {
-	bits, added := b.header.ShardBits, b.entries
-	slices.SortFunc(added, func(x, y entry) int { return compareEntries(bits, &x, &y) })
+	order, added := b.header.order(), b.entries
+	slices.SortFunc(added, func(x, y entry) int { return order.compare(&x, &y) })
 	kept := added[:1]
 	for _, e := range added[1:] {
 		if last := &kept[len(kept)-1]; bytes.Equal(last.labels, e.labels) {
@@ -332,26 +359,18 @@ func joinChunks(a, b []chunk.Chunk) []chunk.Chunk {
 
 func byStart(x, y chunk.Chunk) int { return cmp.Compare(x.MinT, y.MinT) }
 
-// count adds a series to the header, and reports whether it is the first of its shard. Series come in order.
-func (b *Builder) count(e *entry, ordinal uint32) (first bool) {
+// count adds a series to the totals of the header.
+func (b *Builder) count(e *entry) {
 	h := b.header
-	shard := e.fingerprint.Shard(h.ShardBits)
-	if n := len(h.shards); n == 0 || h.shards[n-1] != shard {
-		first = true
-		h.shards = append(h.shards, shard)
-		h.starts = append(h.starts, ordinal)
-	}
-	h.starts[len(h.starts)-1]++
 	for _, c := range e.chunks {
 		h.MinT, h.MaxT = min(h.MinT, c.MinT), max(h.MaxT, c.MaxT)
 		h.Samples += int64(c.Samples)
 	}
 	h.Series++
-	return first
 }
 
 func (b *Builder) writeRow(e *entry, ordinal uint32) error {
-	keys.SetChunk(b.key, e.fingerprint.Shard(b.header.ShardBits), ordinal)
+	keys.SetChunk(b.key, b.bands.first, ordinal)
 	columns, err := b.times.columnsOf(e.chunks)
 	if err != nil {
 		return fmt.Errorf("series %s: %w", e.labels, err)

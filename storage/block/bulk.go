@@ -3,8 +3,8 @@ package block
 import (
 	"iter"
 	"math"
-	"slices"
-	"sort"
+
+	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/barograph-db/barograph/storage/keys"
 	"github.com/barograph-db/barograph/storage/series"
@@ -105,54 +105,61 @@ func (p prefixes) size() int64 { return 2 * int64(len(p)) }
 // prefixSection is the section of prefixes in the cache; the index has no such section.
 const prefixSection keys.Section = 0xfb
 
-// narrow removes the picks that are in a requested shard of the part, but not in the requested fraction of it. It may leave some.
-func (s *selection) narrow() error {
+// narrow removes the ordinals that are in a requested shard of the part, but not in the requested fraction of it. It may leave some.
+func (s *selection) narrow(ordinals *roaring.Bitmap) error {
 	h, wanted := s.header, s.sel.Shards
-	if !s.isBulk() || wanted == nil || wanted.Bits <= h.ShardBits {
+	if !s.isBulk() || wanted == nil || wanted.Bits <= h.ShardBits || ordinals.IsEmpty() {
 		return nil
 	}
 
-	kept, whole := s.picks[:0], wanted.Within(h.ShardBits)
-	for rest := s.picks; len(rest) > 0; {
-		i := h.shardAt(rest[0].ordinal)
-		first, end := h.starts[i], h.starts[i+1]
-		picks := rest[:sort.Search(len(rest), func(j int) bool { return rest[j].ordinal >= end })]
-		rest = rest[len(picks):]
-
-		// Where matchers have left few series, reading their labels is cheaper.
-		areFew := len(picks) < int(end-first)/4
-		if !whole.Contains(h.shards[i]) && !areFew {
-			known, err := s.prefixesOf(i)
-			if err != nil {
-				return err
-			}
-			picks = slices.DeleteFunc(picks, func(p pick) bool {
-				return !wanted.Contains(known[p.ordinal-first] >> (maxShardBits - wanted.Bits))
-			})
+	touched, whole := wanted.Overlapping(h.ShardBits), wanted.Within(h.ShardBits)
+	for i, shard := range h.shards {
+		if !touched.Contains(shard) || whole.Contains(shard) {
+			continue
 		}
-		kept = append(kept, picks...)
+		own, err := s.part.shardOrdinals(s.reader, h, i)
+		if err != nil {
+			return err
+		}
+		if own.AndCardinality(ordinals) <= uint64(h.seriesOf(i))/4 {
+			continue // Where matchers have left few series, reading their labels is cheaper.
+		}
+
+		all := own.ToArray()
+		known, err := s.prefixesOf(shard, all)
+		if err != nil {
+			return err
+		}
+		unwanted := all[:0]
+		for j, ordinal := range all {
+			if !wanted.Contains(known[j] >> (maxShardBits - wanted.Bits)) {
+				unwanted = append(unwanted, ordinal)
+			}
+		}
+		ordinals.AndNot(roaring.BitmapOf(unwanted...))
 	}
-	s.picks = kept
 	return nil
 }
 
-// prefixesOf returns the prefixes of the header's shard i, through the cache.
-func (s *selection) prefixesOf(i int) (prefixes, error) {
-	h := s.header
-	key := cacheKey{part: h.Part, section: prefixSection, block: uint32(i)}
+// prefixesOf returns the prefixes of a shard with these ordinals, through the cache.
+func (s *selection) prefixesOf(shard series.Shard, ordinals []uint32) (prefixes, error) {
+	key := cacheKey{part: s.header.Part, section: prefixSection, block: uint32(shard)}
 	if known, ok := s.part.cache.get(key).(prefixes); ok {
 		return known, nil
 	}
 
-	all := make([]pick, h.starts[i+1]-h.starts[i])
-	for j := range all {
-		all[j].ordinal = h.starts[i] + uint32(j)
+	all := make([]pick, len(ordinals))
+	for j, ordinal := range ordinals {
+		all[j].ordinal = ordinal
 	}
 	known := make(prefixes, 0, len(all))
 	err := s.eachLabels(all, func(p pick, ls series.Labels) (bool, error) {
 		fingerprint := ls.Fingerprint()
+		if fingerprint.Shard(s.header.ShardBits) != shard {
+			return false, s.part.wrongShard(p.ordinal)
+		}
 		known = append(known, fingerprint.Shard(maxShardBits))
-		return true, s.checkShard(p, fingerprint, h.shards[i])
+		return true, nil
 	})
 	if err != nil {
 		return nil, err

@@ -36,7 +36,7 @@ func blocksRead(db *pebble.DB) int64 {
 
 func scanWithin(tb testing.TB, db *pebble.DB, p *Part, indexLimit int64) {
 	var visited int64
-	s := &scan{reader: db, ahead: maxPartAheadBytes, indexLimit: indexLimit}
+	s := &scan{reader: db, order: p.meta.order(), ahead: maxCursorAheadBytes, indexLimit: indexLimit}
 	require.NoError(tb, s.run([]*Part{p}, func([]Piece) error {
 		visited++
 		return nil

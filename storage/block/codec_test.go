@@ -84,7 +84,7 @@ func TestHeaderRefusesReplaces(t *testing.T) {
 func TestHeaderShards(t *testing.T) {
 	h := testHeader()
 	for ordinal, shard := range []int{0, 1, 1, 1, 1, 2, 2, 2, 2} {
-		require.Equal(t, shard, h.shardAt(uint32(ordinal)))
+		require.Equal(t, shard, h.bandAt(uint32(ordinal)).lo)
 	}
 	for bits := range uint8(maxShardBits + 1) {
 		r := rand.New(rand.NewPCG(uint64(bits), 0))
@@ -92,7 +92,8 @@ func TestHeaderShards(t *testing.T) {
 		for range 1 + r.IntN(5) {
 			set.Add(series.Shard(r.IntN(1 << bits)))
 		}
-		got := h.within(set)
+		got, err := Open(h.Meta, nil).within(nil, h, set)
+		require.NoError(t, err)
 		for i, shard := range h.shards {
 			// Try all prefixes of fingerprints: the shard is wanted if the set has any fingerprint in it.
 			want := false
@@ -266,6 +267,7 @@ func FuzzHeader(f *testing.F) {
 	f.Add(testHeader().encode(nil))
 	f.Add(replacingHeader().encode(nil))
 	f.Add((&header{starts: []uint32{0}}).encode(nil))
+	f.Add((&header{Meta: Meta{ShardBits: 8, BandBits: 3}, shards: []series.Shard{9}, starts: []uint32{0, 1}}).encode(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if len(b) >= 5 { // Make the fields behind the checksum reachable.
 			b = bytes.Clone(b)

@@ -48,7 +48,7 @@ func (c *crashScript) run(t *testing.T, fs vfs.FS) {
 	c.done.Store(1)
 	ingest(t, fs, db, Meta{Part: crashA, ShardBits: 2}, c.models[crashA])
 	c.done.Store(2)
-	tables, _ := build(t, fs, db, Meta{Part: crashB, ShardBits: 2}, c.models[crashB])
+	tables, _ := build(t, fs, db, Meta{Part: crashB, ShardBits: 2, BandBits: 1}, c.models[crashB])
 	more, _ := build(t, fs, db, Meta{Part: crashC}, c.models[crashC])
 	require.NoError(t, db.Ingest(t.Context(), append(tables, more...)))
 	c.done.Store(3)

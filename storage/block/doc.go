@@ -7,35 +7,37 @@
 //
 // # What a part holds
 //
-// The series of a part are numbered from 0 in the order (shard, metric, label bytes). This number is the ordinal. So a shard
-// is a range of ordinals, and so is a metric within a shard.
+// The series of a part are numbered from 0 in the order (band, metric, shard, label bytes). This number is the ordinal. A band
+// is an aligned run of up to 32 shards, so a query finds a metric in few places. A band is a range of ordinals, but a shard is not,
+// unless each band has only one. Never assume that a reader wants whole bands, or that a node holds or drops them.
 //
 //	class 'c'   ordinal ────────► chunk row (package chunk)
-//	class 'i'   header            what the part is; where each shard begins
+//	class 'i'   header            what the part is; how many series each shard has
 //	            symbols           number ──► string, sorted; 256 a block
 //	            label rows        ordinal ──► its labels by symbol numbers; 64 a block
 //	            postings          name, value ──► ordinals
 //	            summary           optional, with postings: day ──► ordinals, and name ──► ordinals
+//	            shards            if bands have several: shard ──► ordinals
 //
 // A part exists if its header does. All tables of one or several parts are ingested in one step, and a drop first deletes
 // the index in one step, then the chunks. So a part exists completely or not at all. Chunk rows without a header are left by
 // a crash during a drop. A part may name others that it replaces: they count as dropped once its header exists.
 //
-// Shards of a part may be hidden and later trimmed, which deletes the tables that have only their chunk rows. Therefore a
-// table of a large part ends at the end of a shard. The index does not change, so readers skip the ordinals of hidden
-// shards.
+// Shards of a part may be hidden. A band whose shards are all hidden is later trimmed, which deletes the tables that have only its
+// chunk rows. Therefore a table of a large part ends at the end of a band. The index does not change, so readers skip the ordinals
+// of hidden shards.
 //
 // # Header
 //
-//	version u8 (4, or 5 if it replaces parts of other tiers) | crc32c u32 le, of all that follows
-//	tier u8 | shard bits u8 | varint start | uvarint seq
+//	version u8 (4; 5 if it replaces parts of other tiers; 6 with bands) | crc32c u32 le, of all that follows
+//	tier u8 | shard bits u8 | [version 6: band bits u8] | varint start | uvarint seq
 //	varint mint | varint maxt | uvarint samples | uvarint bytes of chunk rows
 //	varint flushed before | uvarint flushed segment
 //	uvarint number of symbols | uvarint number of labels of all series | uvarint number of columns of times
 //	uvarint number of shards that have series, then for each, in order:
 //	  uvarint shards skipped since the last | uvarint number of its series
 //	uvarint number of parts it replaces, then for each, by tier, start and seq:
-//	  [version 5: tier u8] | varint start less the last one's, at first its own | uvarint seq
+//	  [from version 5: tier u8] | varint start less the last one's, at first its own | uvarint seq
 //
 // # Symbols
 //
@@ -80,9 +82,9 @@
 //
 // # Merging
 //
-// All parts have the same order of series, so Scan merges any number of them one series at a time, and Builder.Append writes the
+// Scan merges any number of parts one series at a time, reading narrower bands side by side, and Builder.Append writes the
 // result in batches. An index that outgrows its share of memory is sorted externally, through scratch tables (see run). So the
-// memory of a merge does not follow the size of a shard or the number of series. What remains is a few bits for each series, and a
+// memory of a merge does not follow the size of a shard or the number of series. What remains is at most three bytes for each series, and a
 // buffer for each scratch table. Symbols that exceed their memory are loaded for one batch of series after the other (see
 // preloader), and so are those of the bulk selections of copies.
 //

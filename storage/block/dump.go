@@ -52,6 +52,7 @@ func (p *Part) DumpIndex(r pebble.Reader, content bool, fn func(IndexRow) error)
 var sectionNames = map[keys.Section]string{
 	keys.Header: "header", keys.Symbols: "symbols", keys.Labels: "labels",
 	keys.Postings: "postings", keys.Times: "times", keys.Summary: "summary", keys.Days: "days", keys.Names: "names",
+	keys.Shards: "shards",
 }
 
 func (row *IndexRow) describe(k keys.IndexKey, value []byte, content bool) {
@@ -77,6 +78,8 @@ func (row *IndexRow) describe(k keys.IndexKey, value []byte, content bool) {
 		if len(value) > 0 {
 			lines, row.Err = postingsLines(value)
 		}
+	case keys.Shards:
+		lines, row.Err = postingsLines(value)
 	case keys.Names:
 		row.Name = string(k.Name)
 		lines, row.Err = postingsLines(value)

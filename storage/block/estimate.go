@@ -105,7 +105,7 @@ func (p *Part) EstimateShards(r pebble.Reader, visit func(first series.Fingerpri
 	for i, shard := range h.shards {
 		if hidden == nil || !hidden.Contains(shard) {
 			first, _ := shard.Fingerprints(h.ShardBits)
-			visit(first, int64(h.starts[i+1]-h.starts[i])*perSeries)
+			visit(first, int64(h.seriesOf(i))*perSeries)
 		}
 	}
 	return nil

@@ -24,6 +24,14 @@ func fixtureMeta() Meta {
 	return Meta{Part: partAt(0, 7), ShardBits: 2, FlushedBefore: t0 + slot, FlushedSegment: 12}
 }
 
+// eachFixture runs a test on the same series in both orders.
+func eachFixture(t *testing.T, test func(t *testing.T, dir string, meta Meta)) {
+	inBands := fixtureMeta()
+	inBands.BandBits = 1
+	t.Run("by shard", func(t *testing.T) { test(t, fixture, fixtureMeta()) })
+	t.Run("by band", func(t *testing.T) { test(t, "testdata/v6", inBands) })
+}
+
 // fixtureSeries has a few of each kind: shared and unique label names, several chunks in a series, chunks that overlap,
 // and values with all kinds of bits.
 func fixtureSeries() []chunk.Series {
@@ -78,12 +86,14 @@ func same(t *testing.T, name, got string) {
 }
 
 // TestGoldenWrite checks that the rows of a part are, byte for byte, those of the fixture.
-func TestGoldenWrite(t *testing.T) {
+func TestGoldenWrite(t *testing.T) { eachFixture(t, writeFixture) }
+
+func writeFixture(t *testing.T, dir string, meta Meta) {
 	fs := vfs.NewMem()
 	db := openStore(t, fs)
-	tables, meta := build(t, fs, db, fixtureMeta(), fixtureSeries())
+	tables, meta := build(t, fs, db, meta, fixtureSeries())
 	for i, path := range tables { // Not compared: another version of Pebble may write the same rows differently.
-		golden.Fixture(t, filepath.Join(fixture, fmt.Sprintf("%d.sst", i)), readFile(t, fs, path))
+		golden.Fixture(t, filepath.Join(dir, fmt.Sprintf("%d.sst", i)), readFile(t, fs, path))
 	}
 	require.NoError(t, db.Ingest(t.Context(), tables))
 	require.NoError(t, Open(meta, newTestCache(t)).Verify(db))
@@ -91,14 +101,16 @@ func TestGoldenWrite(t *testing.T) {
 	for _, row := range allRows(t, db) {
 		fmt.Fprintf(&b, "%q\n%s", row.key, hex.Dump(row.value))
 	}
-	same(t, "rows.txt", b.String())
+	require.Equal(t, golden.Fixture(t, filepath.Join(dir, "rows.txt"), b.String()), b.String())
 }
 
 // TestGoldenRead reads the tables of the fixture.
-func TestGoldenRead(t *testing.T) {
+func TestGoldenRead(t *testing.T) { eachFixture(t, readFixture) }
+
+func readFixture(t *testing.T, dir string, want Meta) {
 	fs := vfs.NewMem()
 	db := openStore(t, fs)
-	files, err := filepath.Glob(filepath.Join(fixture, "*.sst"))
+	files, err := filepath.Glob(filepath.Join(dir, "*.sst"))
 	require.NoError(t, err)
 	require.Len(t, files, 2)
 	var tables []string
@@ -112,7 +124,6 @@ func TestGoldenRead(t *testing.T) {
 	metas, err := List(db)
 	require.NoError(t, err)
 	require.Len(t, metas, 1)
-	want := fixtureMeta()
 	want.MinT, want.MaxT = t0, t0+7_000_000
 	want.Series, want.Samples, want.ChunkBytes = metas[0].Series, metas[0].Samples, metas[0].ChunkBytes
 	want.Bytes = metas[0].Bytes

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"math"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -31,15 +32,16 @@ func (p *Part) Shards(r pebble.Reader) (*series.ShardSet, error) {
 	return set, nil
 }
 
-// Trim deletes the tables that have only chunk rows of hidden shards. It returns the number of bytes freed, and of bytes of
+// Trim deletes the tables that have only chunk rows of hidden bands. It returns the number of bytes freed, and of bytes of
 // hidden rows that remain because they share a table with others. No read may be in progress that began before these shards
 // were hidden. Tables are only deleted as a whole: if one were cut, Pebble would keep its file.
 func (p *Part) Trim(ctx context.Context, db *pebble.DB) (freed, left int64, err error) {
+	hidden := p.hidden.Load()
 	h, err := p.header(db)
-	if err != nil {
+	if err != nil || hidden == nil {
 		return 0, 0, err
 	}
-	for _, run := range h.hiddenRuns(p.hidden.Load()) {
+	for _, run := range h.hiddenRuns(hidden) {
 		if err := ctx.Err(); err != nil {
 			return freed, left, err
 		}
@@ -60,25 +62,42 @@ func (p *Part) Trim(ctx context.Context, db *pebble.DB) (freed, left int64, err 
 		p.trimmed.Add(gone)
 		freed, left = freed+gone, left+int64(after)
 	}
-	return freed, left, nil
+
+	mixed, err := h.mixedBytes(db, hidden)
+	if err != nil {
+		return freed, left, fmt.Errorf("trim part %s: %w", p.meta.Part, err)
+	}
+	return freed, left + mixed, nil
 }
 
-// hiddenRuns returns the ranges of chunk rows of hidden shards, with adjacent ones joined.
-func (h *header) hiddenRuns(hidden *series.ShardSet) []pebble.KeyRange {
-	if hidden == nil {
-		return nil
+// mixedBytes estimates the size of the hidden rows in bands that also have others.
+func (h *header) mixedBytes(db *pebble.DB, hidden *series.ShardSet) (bytes int64, _ error) {
+	for b := range h.bands() {
+		some, all := h.seriesWithin(b, hidden), b.end-b.start
+		if some == 0 || some == all {
+			continue
+		}
+		size, err := db.EstimateDiskUsage(keys.AppendChunk(nil, h.Part, b.first, b.start), keys.AppendChunk(nil, h.Part, b.first, b.end))
+		if err != nil {
+			return 0, err
+		}
+		bytes += int64(math.Ceil(float64(size) * float64(some) / float64(all)))
 	}
+	return bytes, nil
+}
+
+// hiddenRuns returns the ranges of chunk rows of the bands whose shards are all hidden, with adjacent ones joined.
+func (h *header) hiddenRuns(hidden *series.ShardSet) []pebble.KeyRange {
 	var runs []pebble.KeyRange
 	open := false
-	for _, s := range h.shards {
-		first, _ := s.Fingerprints(h.ShardBits)
-		switch is := hidden.Has(first); {
+	for b := range h.bands() {
+		switch is := h.seriesWithin(b, hidden) == b.end-b.start; {
 		case is && !open:
-			runs = append(runs, pebble.KeyRange{Start: keys.AppendChunk(nil, h.Part, s, 0)})
+			runs = append(runs, pebble.KeyRange{Start: keys.AppendChunk(nil, h.Part, b.first, 0)})
 			_, runs[len(runs)-1].End = keys.PartSpan(keys.Chunks, h.Part)
 			open = true
 		case !is && open:
-			runs[len(runs)-1].End = keys.AppendChunk(nil, h.Part, s, 0)
+			runs[len(runs)-1].End = keys.AppendChunk(nil, h.Part, b.first, 0)
 			open = false
 		}
 	}

@@ -48,14 +48,14 @@ func chunkRows(t *testing.T, db *pebble.DB, p keys.Part) (n int) {
 // Hidden shards are not returned by any read, and the others are unchanged: before and after tables are trimmed.
 func TestHideAndTrim(t *testing.T) {
 	testenv.NoRace(t)
-	for seed := range uint64(8) {
+	for seed := range uint64(16) {
 		for _, large := range []int64{0, tableBytes} {
 			t.Run(fmt.Sprint(seed, " ", large), func(t *testing.T) {
 				r := rand.New(rand.NewPCG(seed, 3))
 				fs := vfs.NewMem()
 				db := openStore(t, fs)
 				all, bits := randomModel(r, t0), uint8(1+r.IntN(6))
-				b := NewBuilder(fs, buildDir, db, Meta{Part: partAt(0, 1), ShardBits: bits})
+				b := NewBuilder(fs, buildDir, db, Meta{Part: partAt(0, 1), ShardBits: bits, BandBits: min(bits, uint8(seed/8*(1+seed%3)))})
 				b.tables.large = large
 				for _, s := range all {
 					require.NoError(t, b.Add(s))
@@ -78,13 +78,19 @@ func TestHideAndTrim(t *testing.T) {
 				freed, left, err := p.Trim(t.Context(), db)
 				require.NoError(t, err)
 				require.Equal(t, meta.Bytes-freed, p.Meta().Bytes)
+				// A hidden row stays as long as its band has others.
+				inUse := map[series.Shard]bool{}
+				for _, s := range rest {
+					inUse[meta.bandOf(s.Fingerprint.Shard(bits))] = true
+				}
+				kept := slices.DeleteFunc(slices.Clone(all), func(s chunk.Series) bool { return !inUse[meta.bandOf(s.Fingerprint.Shard(bits))] })
 				switch {
 				case len(rest) == len(all):
 					require.Zero(t, freed+left)
 				case large == 0:
-					require.Positive(t, freed)
-					require.Zero(t, left)
-					require.Equal(t, len(rest), chunkRows(t, db, meta.Part))
+					require.Equal(t, len(kept) < len(all), freed > 0)
+					require.Equal(t, len(kept) > len(rest), left > 0)
+					require.Equal(t, len(kept), chunkRows(t, db, meta.Part))
 				case len(rest) > 0:
 					require.Zero(t, freed, "a table is not cut")
 					require.Positive(t, left)

@@ -38,7 +38,7 @@ func (l *labelReader) labels(block []byte, ordinal uint32) (series.Labels, error
 
 // seek decodes the label row of an ordinal.
 func (l *labelReader) seek(block []byte, ordinal uint32) error {
-	if first := ordinal - ordinal%rowsPerBlock; l.block == nil || l.next <= first {
+	if first := ordinal - ordinal%rowsPerBlock; l.block == nil || l.next <= first || ordinal < l.next {
 		l.block, l.next = block, first
 		l.rows.reset(block)
 		l.text, l.ends = l.text[:0], l.ends[:0]

@@ -1,7 +1,6 @@
 package block
 
 import (
-	"cmp"
 	"encoding/binary"
 	"hash/crc32"
 	"math"
@@ -15,8 +14,8 @@ import (
 // Meta describes a part and its size.
 type Meta struct {
 	Part keys.Part
-	// ShardBits: ordinals are sorted by shard, of 1<<ShardBits shards.
-	ShardBits uint8
+	// The part distinguishes 1<<ShardBits shards, and its ordinals are sorted by bands of 1<<BandBits of them.
+	ShardBits, BandBits uint8
 	// MinT and MaxT are the times of the first and the last sample, in milliseconds.
 	MinT, MaxT int64
 	Series     int64
@@ -46,16 +45,17 @@ type header struct {
 	symbols uint32 // number of symbols
 	labels  uint64 // number of labels over all series
 	times   uint32 // number of columns of timestamps
-	// shards that have series, ascending. The series of shards[i] are the ordinals from starts[i]
-	// up to starts[i+1]; the last of starts is the number of series.
+	// shards that have series, ascending. starts[i] is the number of series in those before shards[i], which is an ordinal of
+	// that shard's band; the last of starts is the number of all series.
 	shards []series.Shard
 	starts []uint32
 }
 
-// A header has version 5 only if the part replaces parts of other tiers, so that earlier releases can read all others.
+// A header has the lowest version that can describe its part, so that earlier releases can read as many as possible.
 const (
 	headerVersion  = 4
 	headerOfFolded = 5
+	headerOfBands  = 6
 	maxShardBits   = 16
 )
 
@@ -64,23 +64,20 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // count returns the number of series.
 func (h *header) count() uint32 { return h.starts[len(h.starts)-1] }
 
-// shardAt returns the index in shards of the shard with this ordinal.
-func (h *header) shardAt(ordinal uint32) int {
-	i, found := slices.BinarySearchFunc(h.starts, ordinal, cmp.Compare[uint32])
-	if !found {
-		i--
-	}
-	return i
-}
-
 func (h *header) encode(dst []byte) []byte {
 	version := byte(headerVersion)
 	if slices.ContainsFunc(h.Replaces, func(p keys.Part) bool { return p.Tier != h.Part.Tier }) {
 		version = headerOfFolded
 	}
+	if h.BandBits > 0 {
+		version = headerOfBands
+	}
 	dst = append(dst, version, 0, 0, 0, 0)
 	body := len(dst)
 	dst = append(dst, byte(h.Part.Tier), h.ShardBits)
+	if version == headerOfBands {
+		dst = append(dst, h.BandBits)
+	}
 	dst = binary.AppendVarint(dst, h.Part.Start)
 	dst = binary.AppendUvarint(dst, uint64(h.Part.Seq))
 	dst = binary.AppendVarint(dst, h.MinT)
@@ -98,7 +95,7 @@ func (h *header) encode(dst []byte) []byte {
 		dst = binary.AppendUvarint(dst, uint64(h.starts[i+1]-h.starts[i]))
 		next = int(shard) + 1
 	}
-	dst = h.encodeReplaces(dst, version == headerOfFolded)
+	dst = h.encodeReplaces(dst, version >= headerOfFolded)
 	binary.LittleEndian.PutUint32(dst[body-4:], crc32.Checksum(dst[body:], castagnoli))
 	return dst
 }
@@ -121,7 +118,7 @@ func decodeHeader(b []byte) (*header, error) {
 	if len(b) < 5 {
 		return nil, decodeErrorf("header of %d bytes", len(b))
 	}
-	if b[0] != headerVersion && b[0] != headerOfFolded {
+	if b[0] < headerVersion || b[0] > headerOfBands {
 		return nil, decodeErrorf("header version %d is not known", b[0])
 	}
 	if crc32.Checksum(b[5:], castagnoli) != binary.LittleEndian.Uint32(b[1:]) {
@@ -131,6 +128,9 @@ func decodeHeader(b []byte) (*header, error) {
 	h := &header{}
 	h.Part.Tier = keys.Tier(c.Byte())
 	h.ShardBits = c.Byte()
+	if b[0] == headerOfBands {
+		h.BandBits = c.Byte()
+	}
 	h.Part.Start = c.Varint()
 	h.Part.Seq = uint32(c.UpTo(math.MaxUint32))
 	h.MinT, h.MaxT = c.Varint(), c.Varint()
@@ -144,8 +144,11 @@ func decodeHeader(b []byte) (*header, error) {
 	if h.ShardBits > maxShardBits {
 		return nil, decodeErrorf("header has %d shard bits", h.ShardBits)
 	}
+	if h.BandBits > min(h.ShardBits, MaxBandBits) {
+		return nil, decodeErrorf("header has %d band bits", h.BandBits)
+	}
 	h.decodeShards(&c)
-	h.decodeReplaces(&c, b[0] == headerOfFolded)
+	h.decodeReplaces(&c, b[0] >= headerOfFolded)
 	if c.End() != nil || h.MinT > h.MaxT {
 		return nil, decodeErrorf("header fields")
 	}

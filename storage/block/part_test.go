@@ -210,8 +210,9 @@ func TestAgainstModel(t *testing.T) {
 				part := partAt(n/2, uint32(n))
 				m := randomModel(r, part.Start)
 				r.Shuffle(len(m), func(i, j int) { m[i], m[j] = m[j], m[i] })
+				bits := uint8(r.IntN(10))
 				paths, meta := build(t, fs, db, Meta{
-					Part: part, ShardBits: uint8(r.IntN(10)), FlushedBefore: part.Start, FlushedSegment: 7,
+					Part: part, ShardBits: bits, BandBits: min(bits, uint8(2*n), MaxBandBits), FlushedBefore: part.Start, FlushedSegment: 7,
 				}, m)
 				tables, metas = append(tables, paths...), append(metas, meta)
 				models[part] = m
@@ -367,6 +368,7 @@ func TestBuilderRefuses(t *testing.T) {
 		all  []chunk.Series
 	}{
 		"no series": {Meta{Part: partAt(0, 0)}, nil},
+		"bands":     {Meta{Part: partAt(0, 0), ShardBits: 2, BandBits: 3}, []chunk.Series{one}},
 		"bits":      {Meta{Part: partAt(0, 0), ShardBits: 17}, []chunk.Series{one}},
 		"start":     {Meta{Part: keys.Part{Start: 1}}, []chunk.Series{one}},
 	} {

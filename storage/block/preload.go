@@ -38,7 +38,8 @@ func newPreloader(text *labelReader, limit int64) *preloader {
 	return &preloader{text: text, limit: limit, maxSymbols: int(limit / typicalSymbolBytes)}
 }
 
-// load replaces the reader's symbols by those of as many of the ascending ordinals as fit, and returns their number.
+// load replaces the reader's symbols by those of as many of the ordinals as fit, and returns their number. It may go through the
+// sequence several times, and loads all that the last time has yielded.
 func (l *preloader) load(ordinals iter.Seq[uint32]) (int, error) {
 	for {
 		batch, err := l.collect(ordinals)

@@ -37,13 +37,13 @@ func (s *selection) readLabels() error {
 	s.result = make([]chunk.Series, 0, limit)
 	kept := arena[byte]{take: s.take}
 
-	shard := 0
+	var current band
 	err := s.eachLabels(s.picks, func(p pick, ls series.Labels) (bool, error) {
-		for p.ordinal >= s.header.starts[shard+1] {
-			shard++
+		if p.ordinal >= current.end {
+			current = s.header.bandAt(p.ordinal)
 		}
 		fingerprint := ls.Fingerprint()
-		if err := s.checkShard(p, fingerprint, s.header.shards[shard]); err != nil {
+		if err := s.part.checkBand(current, p.ordinal, fingerprint); err != nil {
 			return false, err
 		}
 		if !shards.Has(fingerprint) {
@@ -63,14 +63,6 @@ func (s *selection) readLabels() error {
 	})
 	s.picks, s.labelBytes = s.picks[:len(s.result)], int64(kept.total)
 	return err
-}
-
-// checkShard returns an error unless the fingerprint of a pick belongs to the shard in which the part has it.
-func (s *selection) checkShard(p pick, fingerprint series.Fingerprint, shard series.Shard) error {
-	if fingerprint.Shard(s.header.ShardBits) != shard {
-		return s.part.readError("labels", decodeErrorf("series %d is in the wrong shard", p.ordinal))
-	}
-	return nil
 }
 
 // readChunks reads the chunk rows of the picks and keeps the chunks that overlap the time range. Series without such chunks
@@ -143,8 +135,8 @@ func (s *selection) near(i int) int {
 	return i
 }
 
-// few is the number of adjacent picks up to which their chunk rows are cached. The series of a metric are scattered, one or
-// a few in each shard, and a dashboard requests the same ones all day.
+// few is the number of adjacent picks up to which their chunk rows are cached. The series of a host are scattered over
+// the shards, and a dashboard requests the same ones all day.
 const few = 4
 
 // chunkRow reads a chunk row, through the cache if the pick is nearly alone: then finding the row takes longer than reading
@@ -208,7 +200,7 @@ func (s *selection) keepChunks(
 	return kept, nil
 }
 
-// rowReader reads numbered rows in ascending order with one iterator. Numbers have no holes except for trimmed shards, so
+// rowReader reads numbered rows in ascending order with one iterator. Numbers have no holes except for trimmed bands, so
 // the distance to a row tells how far to step.
 type rowReader struct {
 	part  *Part
@@ -225,9 +217,9 @@ type rowReader struct {
 
 // chunkRows reads chunk rows by ordinal, from first to last.
 func (p *Part) chunkRows(r pebble.Reader, h *header, first, last uint32) (*rowReader, error) {
-	shard := h.shardAt(first)
-	key := keys.AppendChunk(nil, p.meta.Part, h.shards[shard], first)
-	end := append(keys.AppendChunk(nil, p.meta.Part, h.shards[h.shardAt(last)], last), 0)
+	current := h.bandAt(first)
+	key := keys.AppendChunk(nil, p.meta.Part, current.first, first)
+	end := append(keys.AppendChunk(nil, p.meta.Part, h.bandAt(last).first, last), 0)
 	it, err := p.scan(r, bytes.Clone(key), end)
 	if err != nil {
 		return nil, err
@@ -235,10 +227,10 @@ func (p *Part) chunkRows(r pebble.Reader, h *header, first, last uint32) (*rowRe
 	return &rowReader{
 		part: p, what: "chunks", it: it, key: key, skip: rowSkip, first: true,
 		name: func(key []byte, n uint32) {
-			for n >= h.starts[shard+1] {
-				shard++
+			if n >= current.end {
+				current = h.bandAt(n)
 			}
-			keys.SetChunk(key, h.shards[shard], n)
+			keys.SetChunk(key, current.first, n)
 		},
 	}, nil
 }
@@ -260,14 +252,14 @@ func (p *Part) blocks(r pebble.Reader, s keys.Section) (*rowReader, error) {
 // close closes the iterator. Its errors were checked when it was used.
 func (r *rowReader) close() { _ = r.it.Close() }
 
-// at returns row n, which must not be before the last one requested. It is valid until the next call.
+// at returns row n, which is valid until the next call. Only blocks of the index may be requested out of order.
 func (r *rowReader) at(n uint32) ([]byte, error) {
 	if !r.first && n == r.last {
 		return r.value, nil
 	}
 	r.name(r.key, n)
 	ok := true
-	if r.first || n-r.last > r.skip {
+	if r.first || n < r.last || n-r.last > r.skip {
 		ok = r.it.SeekGE(r.key)
 	} else {
 		for ; ok && r.last < n; r.last++ {

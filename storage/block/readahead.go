@@ -5,6 +5,8 @@ import (
 	"unsafe"
 
 	"github.com/RoaringBitmap/roaring/v2"
+
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 // A query that reads a year in batches of fingerprints needs almost every block of symbols of every part for each batch, and no
@@ -24,6 +26,8 @@ type symbolsAhead struct {
 	symbols    []*symbolBlock  // read-only
 	maxSymbols int             // as the last preloader has estimated it
 	taken      int64
+	// reach is the number of prefixes of fingerprints that it loads at most.
+	reach int
 	// tooSmall is set once the memory has not even sufficed for one batch.
 	tooSmall bool
 }
@@ -34,7 +38,7 @@ func (s *selection) symbolsAhead(picks []pick) ([]*symbolBlock, error) {
 		return nil, nil
 	}
 	key := aheadKey{part: s.part, request: string(s.request())}
-	state, _ := s.sel.ReadAhead.State.LoadOrStore(key, &symbolsAhead{ordinals: roaring.New()})
+	state, _ := s.sel.ReadAhead.State.LoadOrStore(key, &symbolsAhead{ordinals: roaring.New(), reach: series.Prefixes})
 	a := state.(*symbolsAhead)
 
 	// Only a selection that needs the same symbols waits for this lock.
@@ -43,13 +47,23 @@ func (s *selection) symbolsAhead(picks []pick) ([]*symbolBlock, error) {
 	if a.tooSmall || a.has(picks) {
 		return a.symbols, nil
 	}
-	if err := a.load(s, picks[0].ordinal); err != nil {
-		return nil, err
+	for {
+		if err := a.load(s); err != nil {
+			return nil, err
+		}
+		if a.has(picks) {
+			return a.symbols, nil
+		}
+
+		// With several metrics, the series of a batch lie all over their band, among those of later batches. If the symbols of
+		// the whole band don't fit, those of fewer shards may.
+		h := s.header
+		a.reach = min(a.reach, series.Prefixes>>(h.ShardBits-h.BandBits)) / 2
+		if a.reach < series.Prefixes>>h.ShardBits {
+			a.symbols, a.tooSmall = nil, true
+			return nil, nil
+		}
 	}
-	if !a.has(picks) {
-		a.symbols, a.tooSmall = nil, true
-	}
-	return a.symbols, nil
 }
 
 func (a *symbolsAhead) has(picks []pick) bool {
@@ -61,15 +75,15 @@ func (a *symbolsAhead) has(picks []pick) bool {
 	return true
 }
 
-// load replaces the symbols by those of the series from an ordinal on.
-func (a *symbolsAhead) load(s *selection, from uint32) error {
+// load replaces the symbols by those of the series from a batch on.
+func (a *symbolsAhead) load(s *selection) error {
 	a.ordinals, a.symbols = roaring.New(), nil
-	ahead, upcoming := s.sel.ReadAhead, roaring.New()
-	upcoming.AddRange(uint64(from), uint64(s.header.count()))
-	if ahead.Shards != nil {
-		upcoming.And(s.header.within(ahead.Shards))
+	ahead, from := s.sel.ReadAhead, firstPrefix(s.sel.Shards)
+	upcoming, err := s.part.within(s.reader, s.header, ahead.Shards.Between(from, min(from+a.reach, series.Prefixes)))
+	if err != nil {
+		return err
 	}
-	upcoming, err := s.liveWithin(upcoming)
+	upcoming, err = s.liveWithin(upcoming)
 	if err != nil {
 		return err
 	}
@@ -93,4 +107,14 @@ func (a *symbolsAhead) load(s *selection, from uint32) error {
 	}
 	a.ordinals, a.symbols, a.maxSymbols, a.taken = upcoming, symbols, loader.maxSymbols, max(a.taken, bytes)
 	return nil
+}
+
+// firstPrefix returns the lowest prefix of a set's fingerprints. A nil set has all.
+func firstPrefix(set *series.ShardSet) int {
+	if set != nil {
+		for shard := range set.All() {
+			return int(shard) << (series.PrefixBits - set.Bits)
+		}
+	}
+	return 0
 }

@@ -1,6 +1,8 @@
 package block
 
 import (
+	"bytes"
+	"cmp"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -19,22 +21,40 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-func inPartOrder(bits uint8, all []chunk.Series) []chunk.Series {
-	return slices.SortedFunc(slices.Values(all), func(a, b chunk.Series) int { return compareOrder(bits, a, b) })
+// compareOrder is a plain version of partOrder.compare.
+func compareOrder(o partOrder, a, b chunk.Series) int {
+	return cmp.Or(
+		cmp.Compare(a.Fingerprint.Shard(o.shardBits-o.bandBits), b.Fingerprint.Shard(o.shardBits-o.bandBits)),
+		bytes.Compare(a.Labels.Get("__name__"), b.Labels.Get("__name__")),
+		cmp.Compare(a.Fingerprint.Shard(o.shardBits), b.Fingerprint.Shard(o.shardBits)),
+		series.CompareBytes(a.Labels, b.Labels),
+	)
+}
+
+func inPartOrder(o partOrder, all []chunk.Series) []chunk.Series {
+	return slices.SortedFunc(slices.Values(all), func(a, b chunk.Series) int { return compareOrder(o, a, b) })
 }
 
 // A scan returns what selections do, in the order of a part, however little memory it has.
 func TestScanAgainstSelect(t *testing.T) {
-	const bits = 3
+	for _, order := range []partOrder{{shardBits: 3}, {shardBits: 3, bandBits: 2}, {shardBits: 6, bandBits: MaxBandBits}} {
+		testScanAgainstSelect(t, order)
+	}
+}
+
+// The parts have bands of all widths up to that of the scan.
+func testScanAgainstSelect(t *testing.T, order partOrder) {
+	bits := order.shardBits
 	fs := vfs.NewMem()
 	db := openStore(t, fs)
 	r := rand.New(rand.NewPCG(1, 2))
 	all := slices.Concat(wavering(40, 12), fleet(3, 2, t0, 30))
 	var parts []*Part
 	var want [][]chunk.Series
-	for seq, share := range []float64{1, 0.5, 0.02, 0.9, 0.5} {
+	for seq, share := range []float64{1, 0.5, 0.02, 0.9, 0.5, 0.3} {
 		some := slices.DeleteFunc(slices.Clone(all), func(chunk.Series) bool { return r.Float64() > share })
-		p := Open(ingest(t, fs, db, Meta{Part: partAt(0, uint32(seq)), ShardBits: bits}, some), newTestCache(t))
+		meta := Meta{Part: partAt(0, uint32(seq)), ShardBits: bits, BandBits: uint8(seq) % (order.bandBits + 1)}
+		p := Open(ingest(t, fs, db, meta, some), newTestCache(t))
 		hidden := &series.ShardSet{Bits: bits}
 		for range seq {
 			hidden.Add(series.Shard(r.IntN(1 << bits)))
@@ -42,14 +62,14 @@ func TestScanAgainstSelect(t *testing.T) {
 		}
 		selected, err := p.Select(db, everything)
 		require.NoError(t, err)
-		parts, want = append(parts, p), append(want, inPartOrder(bits, selected))
+		parts, want = append(parts, p), append(want, inPartOrder(order, selected))
 	}
 	for _, s := range []*scan{{ahead: 1, indexLimit: 1}, {ahead: 2000, indexLimit: 20_000}, {ahead: 1 << 20, indexLimit: 1 << 20}} {
-		s.reader = db
+		s.reader, s.order = db, order
 		seen := make([]int, len(parts))
 		var last chunk.Series
 		require.NoError(t, s.run(parts, func(pieces []Piece) error {
-			require.True(t, last.Labels == nil || compareOrder(bits, last, pieces[0].Series) < 0)
+			require.True(t, last.Labels == nil || compareOrder(order, last, pieces[0].Series) < 0)
 			last = chunk.Series{Fingerprint: pieces[0].Fingerprint, Labels: slices.Clone(pieces[0].Labels)}
 			for i, p := range pieces {
 				require.True(t, i == 0 || pieces[i-1].Part < p.Part)
@@ -58,7 +78,7 @@ func TestScanAgainstSelect(t *testing.T) {
 				seen[p.Part]++
 			}
 			var held int64
-			for _, c := range s.cursors {
+			for _, c := range s.inputs {
 				for _, b := range c.times {
 					held += int64(len(b))
 				}
@@ -117,7 +137,7 @@ func TestAppendSharesTimes(t *testing.T) {
 	_, atOnce := build(t, fs, db, Meta{Part: partAt(0, 1)}, all)
 	b := NewBuilder(fs, buildDir, db, Meta{Part: partAt(0, 2)})
 	b.appendLimit = 2000
-	for _, s := range inPartOrder(0, all) {
+	for _, s := range inPartOrder(partOrder{}, all) {
 		s.Labels = slices.Clone(s.Labels)
 		require.NoError(t, b.Append(s))
 		clear(s.Labels) // The builder has a copy.

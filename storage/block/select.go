@@ -1,6 +1,7 @@
 package block
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -71,9 +72,6 @@ func (s *selection) search() error {
 	if err := s.match(); err != nil || len(s.picks) == 0 {
 		return err
 	}
-	if err := s.narrow(); err != nil || len(s.picks) == 0 {
-		return err
-	}
 	if err := s.readLabels(); err != nil || len(s.picks) == 0 {
 		return err
 	}
@@ -116,9 +114,9 @@ func (s *selection) match() (err error) {
 	}
 	var within *roaring.Bitmap
 	if s.sel.Shards != nil {
-		within = s.header.within(s.sel.Shards)
-		if within.IsEmpty() {
-			return nil // An import leaves many parts with a few shards each.
+		within, err = s.part.within(s.reader, s.header, s.sel.Shards)
+		if err != nil || within.IsEmpty() {
+			return err // An import leaves many parts with a few shards each.
 		}
 	}
 
@@ -128,6 +126,9 @@ func (s *selection) match() (err error) {
 	}
 	matching, err := s.liveWithin(within)
 	if err != nil {
+		return err
+	}
+	if err := s.narrow(matching); err != nil {
 		return err
 	}
 
@@ -155,42 +156,30 @@ func (s *selection) liveWithin(ordinals *roaring.Bitmap) (*roaring.Bitmap, error
 	return s.part.liveOn(s.reader, s.days, matching)
 }
 
-// within returns the ordinals of all shards of the part that may have series of the set. The set may have another number of
-// shards than the part.
-func (h *header) within(set *series.ShardSet) *roaring.Bitmap {
-	b := roaring.New()
-	for i, shard := range h.shards {
-		first, last := shard.Fingerprints(h.ShardBits)
-		for n := int(first.Shard(set.Bits)); n <= int(last.Shard(set.Bits)); n++ {
-			if set.Contains(series.Shard(n)) {
-				b.AddRange(uint64(h.starts[i]), uint64(h.starts[i+1]))
-				break
-			}
-		}
-	}
-	return b
-}
-
-// order sorts the result and updates the place of each pick. Picks are already sorted by shard, and a shard is a range of
-// fingerprints, so each shard is sorted separately. Two label sets may share a fingerprint.
+// order sorts the result and updates the place of each pick. Picks are already sorted by band, and those of one metric even by
+// shard. Both are ranges of fingerprints, so each is sorted separately. Two label sets may share a fingerprint.
 func (s *selection) order() {
-	type ranked struct {
-		chunk.Series
-		pick uint32
+	bits := s.header.ShardBits
+	if !slices.IsSortedFunc(s.result, func(a, b chunk.Series) int { return cmp.Compare(a.Fingerprint.Shard(bits), b.Fingerprint.Shard(bits)) }) {
+		bits -= s.header.BandBits
 	}
-	var shard []ranked
-	for from := 0; from < len(s.picks); from += len(shard) {
-		shard = shard[:0]
-		of := s.result[from].Fingerprint.Shard(s.header.ShardBits)
-		for i := from; i < len(s.picks) && s.result[i].Fingerprint.Shard(s.header.ShardBits) == of; i++ {
-			shard = append(shard, ranked{s.result[i], uint32(i)})
+
+	type ranked struct {
+		fingerprint series.Fingerprint
+		labels      series.Labels
+		pick        uint32
+	}
+	var run []ranked
+	for from := 0; from < len(s.picks); from += len(run) {
+		run = run[:0]
+		of := s.result[from].Fingerprint.Shard(bits)
+		for i := from; i < len(s.picks) && s.result[i].Fingerprint.Shard(bits) == of; i++ {
+			run = append(run, ranked{s.result[i].Fingerprint, s.result[i].Labels, uint32(i)})
 		}
-		slices.SortFunc(shard, func(a, b ranked) int {
-			return series.Compare(a.Fingerprint, a.Labels, b.Fingerprint, b.Labels)
-		})
-		for i, r := range shard {
+		slices.SortFunc(run, func(a, b ranked) int { return series.Compare(a.fingerprint, a.labels, b.fingerprint, b.labels) })
+		for i, r := range run {
 			s.picks[r.pick].place = uint32(from + i)
-			s.result[from+i] = r.Series
+			s.result[from+i] = chunk.Series{Fingerprint: r.fingerprint, Labels: r.labels}
 		}
 	}
 }

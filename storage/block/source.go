@@ -34,7 +34,11 @@ func (p *Part) source(r pebble.Reader, take func(bytes int64) error) (*source, e
 	}
 	s := &source{part: p, reader: r, header: h, take: take, only: postingsFilter{count: h.count()}}
 	if hidden := p.hidden.Load(); hidden != nil {
-		s.only.ordinals = roaring.AndNot(s.All(), h.within(hidden))
+		ordinals, err := p.within(r, h, hidden)
+		if err != nil {
+			return nil, err
+		}
+		s.only.ordinals = roaring.AndNot(s.All(), ordinals)
 	}
 	return s, nil
 }

@@ -13,9 +13,13 @@ import (
 // thousands, small enough to copy and verify them one by one.
 const tableBytes = 64 << 20
 
-// shardTableBytes is the size from which a table ends at the end of a shard, so that most data of a shard in a large part
-// can be deleted by whole tables. The shards of a small part share tables.
-const shardTableBytes = tableBytes / 4
+// bandTableBytes is the size from which a table ends at the end of a band, so that most data of a band in a large part
+// can be deleted by whole tables. The bands of a small part share tables.
+const bandTableBytes = tableBytes / 4
+
+// syncBytes is how much of a table goes to the disk at a time. A whole one would hold up the syncs of the WAL for half a second on
+// a cloud disk.
+const syncBytes = 512 << 10
 
 // tables writes rows, which come in key order, to sorted tables.
 type tables struct {
@@ -64,6 +68,7 @@ func (t *tables) create() error {
 		return fmt.Errorf("create table: %w", err)
 	}
 	t.paths = append(t.paths, path)
+	f = vfs.NewSyncingFile(f, vfs.SyncingFileOptions{BytesPerSync: syncBytes})
 	t.w = sstable.NewWriter(objstorageprovider.NewFileWritable(f), tableOptions(t.format))
 	return nil
 }

@@ -8,11 +8,9 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/cockroachdb/pebble/v2"
-	"github.com/prometheus/common/model"
 
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/keys"
-	"github.com/barograph-db/barograph/storage/series"
 )
 
 // Verify reads the whole part and returns an error for inconsistent data: rows that do not decode, series out of order or in
@@ -118,13 +116,16 @@ func (v *verifier) readSeries() error {
 	if err := s.readLabels(); err != nil {
 		return err
 	}
+	if err := v.checkShards(s.result); err != nil {
+		return err
+	}
 	h, hidden := v.header, v.part.Hidden()
 	times := newTimesReader(&s)
 	v.minT, v.maxT = math.MaxInt64, math.MinInt64
 	var chunks []chunk.Chunk
 	for i := range s.picks {
 		at := s.result[i]
-		if i > 0 && compareOrder(h.ShardBits, s.result[i-1], at) >= 0 {
+		if i > 0 && h.order().compare(new(entryOf(s.result[i-1])), new(entryOf(at))) >= 0 {
 			return v.fail("series %d is not after the one before", i)
 		}
 		if err := v.checkLabels(uint32(i), at); err != nil {
@@ -169,7 +170,11 @@ func (v *verifier) checkSummary() error {
 
 	want, hidden := v.summary.summary(&v.header.Meta), roaring.New()
 	if shards := v.part.Hidden(); shards != nil {
-		hidden, want.seriesDays = v.header.within(shards), stored.seriesDays
+		want.seriesDays = stored.seriesDays
+		hidden, err = v.part.within(v.reader, v.header, shards)
+		if err != nil {
+			return err
+		}
 	}
 	if stored != want {
 		return v.fail("the summary is %+v, not %+v", stored, want)
@@ -235,11 +240,19 @@ func (v *verifier) checkChunks(ordinal uint32, chunks []chunk.Chunk) error {
 	return nil
 }
 
-// compareOrder compares series by their order in a part.
-func compareOrder(bits uint8, a, b chunk.Series) int {
-	return cmp.Or(
-		cmp.Compare(a.Fingerprint.Shard(bits), b.Fingerprint.Shard(bits)),
-		bytes.Compare(a.Labels.Get(model.MetricNameLabel), b.Labels.Get(model.MetricNameLabel)),
-		series.CompareBytes(a.Labels, b.Labels),
-	)
+// checkShards compares the ordinals of each shard with the series of the part. They are as many as the header says, so no series
+// can be missing from them.
+func (v *verifier) checkShards(all []chunk.Series) error {
+	for i, shard := range v.header.shards {
+		ordinals, err := v.part.shardOrdinals(v.reader, v.header, i)
+		if err != nil {
+			return err
+		}
+		for ordinal := range ordinals.Iterate {
+			if all[ordinal].Fingerprint.Shard(v.header.ShardBits) != shard {
+				return v.part.wrongShard(ordinal)
+			}
+		}
+	}
+	return nil
 }

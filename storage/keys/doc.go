@@ -14,13 +14,15 @@
 //	           section 5: summary                                      11 bytes
 //	           section 6: days         | day u32                       15 bytes
 //	           section 7: names        | name
+//	           section 8: shards       | shard u32                     15 bytes
 //	node   = 'm' | "format"                                            version and identity of the store
 //	         'm' | "tombstone/" | seq u64                              19 bytes: one tombstone
 //
 // All integers are big endian, so that keys sort like their fields with Pebble's default, bytewise comparer. start is in
 // minutes since the epoch with the top bit flipped, so that times before 1970 sort first; therefore parts begin at whole
 // minutes. seq distinguishes the parts with the same start and grows with each flush of a node. ordinal is the number of a
-// series in its part, in the order (shard, metric, labels), so that a shard and, inside it, a metric are ranges of keys.
+// series in its part, in the order (band, metric, shard, labels), so that a band of shards and, inside it, a metric are ranges
+// of keys. The shard in a key is the first of its band.
 //
 // A label name in a postings key may have any bytes: 0x00 is escaped as 0x00 0xff, and 0x00 0x01 ends the name. This keeps
 // the order of names, and no encoded name is a prefix of another. The value is the rest of the key, unescaped.

@@ -19,13 +19,14 @@ const (
 	Summary  Section = 5
 	Days     Section = 6
 	Names    Section = 7
+	Shards   Section = 8
 )
 
 // IndexKey is a decoded index key.
 type IndexKey struct {
 	Part    Part
 	Section Section
-	Block   uint32 // for Symbols, Labels, Times and Days
+	Block   uint32 // for Symbols, Labels, Times, Days and Shards
 	Name    []byte // for Postings and Names
 	Value   []byte // for Postings; refers to the key
 }
@@ -52,7 +53,7 @@ func AppendName(dst []byte, p Part, name string) []byte {
 	return append(append(AppendPart(dst, Index, p), byte(Names)), name...)
 }
 
-// AppendBlock appends the key of a block of the sections Symbols, Labels, Times and Days.
+// AppendBlock appends the key of a block of the sections Symbols, Labels, Times, Days and Shards.
 func AppendBlock(dst []byte, p Part, s Section, block uint32) []byte {
 	dst = append(AppendPart(dst, Index, p), byte(s))
 	return binary.BigEndian.AppendUint32(dst, block)
@@ -106,7 +107,7 @@ func ParseIndex(key []byte) (IndexKey, error) {
 		if len(rest) == 0 {
 			return k, nil
 		}
-	case Symbols, Labels, Times, Days:
+	case Symbols, Labels, Times, Days, Shards:
 		if len(rest) == 4 {
 			k.Block = binary.BigEndian.Uint32(rest)
 			return k, nil
