@@ -192,7 +192,7 @@ type Query struct {
 	// is ended; default four fifths of the memory.
 	MaxMemory SizeLimit `yaml:"max_memory,omitempty"`
 	// CacheBytes is how much memory results of range queries may take that are kept for the next time
-	// they are asked for, 0 for none; default a thirty-second of the memory, at most 256MiB.
+	// they are asked for, 0 for none; for the default, see Memory.LimitQueries.
 	// --query.cache-bytes wins.
 	CacheBytes OptionalBytes `yaml:"cache_bytes,omitempty"`
 	// MaxLength of a query's text in bytes; default 1MiB.

@@ -71,7 +71,7 @@ type StorageFlags struct {
 	// OutOfOrderWindow is how far a sample may lie behind the newest of its series; 0 is the whole
 	// retention.
 	OutOfOrderWindow Duration
-	// ChunkMemory is the memory for closed chunks that are not flushed yet; 0 is a sixteenth of the memory, at most 32 MiB.
+	// ChunkMemory is the memory for closed chunks that are not flushed yet; 0 derives it from the memory limit.
 	ChunkMemory Bytes
 }
 
@@ -183,7 +183,7 @@ func (c *Flags) Register(cmd *kingpin.CmdClause) {
 		Default("batch").EnumVar(&c.Storage.WALSync, "batch", "interval", "off")
 	cmd.Flag("storage.out-of-order-window", "How much older a sample may be than the newest sample of its series. Default: the longest retention.").
 		PlaceHolder("DURATION").SetValue(&c.Storage.OutOfOrderWindow)
-	cmd.Flag("storage.chunk-memory", "Memory for full chunks that have not been flushed yet. Chunks that do not fit are spilled to disk. Default: 1/16 of the memory limit, at most 32MiB.").
+	cmd.Flag("storage.chunk-memory", "Memory for full chunks that have not been flushed yet. Chunks that do not fit are spilled to disk. Default: 1/16 of the memory limit up to 32MiB, and more above a limit of 6GiB.").
 		PlaceHolder("SIZE").SetValue(&c.Storage.ChunkMemory)
 
 	cmd.Flag("web.listen-address", "Address to listen on for the HTTP API and the web UI. Can be repeated.").
@@ -258,7 +258,7 @@ func (c *Flags) Register(cmd *kingpin.CmdClause) {
 		PlaceHolder("N").IntVar(&c.Query.MaxConcurrency)
 	cmd.Flag("query.lookback-delta", "How far back an instant selector looks for a sample. Default: barograph.query.lookback_delta, or 5m.").
 		PlaceHolder("DURATION").SetValue(&c.Query.LookbackDelta)
-	cmd.Flag("query.cache-bytes", "Size of the result cache for range queries. 0 disables it. Default: barograph.query.cache_bytes, or 1/32 of the memory limit, at most 256MiB.").
+	cmd.Flag("query.cache-bytes", "Size of the result cache for range queries. 0 disables it. Default: barograph.query.cache_bytes, or 1/32 of the memory limit up to 256MiB, and more above a limit of 6GiB.").
 		PlaceHolder("SIZE").SetValue(&c.Query.CacheBytes)
 
 	cmd.Flag("rules.alert.resend-delay", "Minimum time before an alert is sent to Alertmanager again.").

@@ -39,11 +39,19 @@ func (m Memory) share(parts, most int64) int64 {
 	return min(int64(m)/parts, most)
 }
 
+// These sizes apply if the memory is unknown. Above 6 GiB they grow, and take a sixteenth of it together.
+const baseChunkMemory, baseLateBytes, baseResultCache = 32 << 20, 96 << 20, 256 << 20
+
+// surplus returns by how much these three grow in all.
+func (m Memory) surplus() int64 {
+	return max(0, int64(m)/16-baseChunkMemory-baseLateBytes-baseResultCache)
+}
+
 const unlimited = 1 << 62
 
 // LimitQueries sets the memory limits of queries that are not set.
 func (m Memory) LimitQueries(o *querier.Options) {
-	setDefault(&o.CacheBytes, m.share(32, 256<<20)) // The cache has a size even if the memory is unknown.
+	setDefault(&o.CacheBytes, m.share(32, baseResultCache)+m.surplus()/4) // The cache has a size even if the memory is unknown.
 	setDefault(&o.CopyBytes, m.share(16, 256<<20))
 	if m == 0 {
 		return
@@ -87,7 +95,7 @@ func (m Memory) LimitHA(s *dedup.Settings) { setDefault(&s.KeepBytes, m.share(32
 // CacheBytes, for tables and for decoded rows of the index, so that a large node gives them a thirty-second together.
 func (m Memory) LimitStorage(o *storage.Options) {
 	o.CacheBytes = max(m.share(16, 64<<20), int64(m)/64)
-	o.LateBytes = m.share(8, 96<<20)
+	o.LateBytes = m.share(8, baseLateBytes) + m.surplus()/4
 }
 
 // LabelBytes returns the memory for the labels of active series: a third, out of the half for series.
@@ -95,5 +103,5 @@ func (m Memory) LabelBytes() int64 { return m.share(3, unlimited) }
 
 // ChunkMemory returns the memory for closed chunks of the head.
 func (c *Flags) ChunkMemory(m Memory) int64 {
-	return cmp.Or(int64(c.Storage.ChunkMemory), m.share(16, 32<<20))
+	return cmp.Or(int64(c.Storage.ChunkMemory), m.share(16, baseChunkMemory)+m.surplus()/2)
 }

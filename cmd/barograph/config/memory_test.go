@@ -103,7 +103,7 @@ func TestShares(t *testing.T) {
 	large.LimitQueries(&q)
 	large.LimitWrites(&l)
 	large.LimitStorage(&s)
-	require.Equal(t, querier.Options{MaxQueryBytes: 3, MaxBytes: -1, MaxMemory: -1, CacheBytes: 256 * mib, CopyBytes: 256 * mib}, q)
+	require.Equal(t, querier.Options{MaxQueryBytes: 3, MaxBytes: -1, MaxMemory: -1, CacheBytes: 1184 * mib, CopyBytes: 256 * mib}, q)
 	require.Equal(t, limit.Options{ActiveSeries: 7, InFlightBytes: -1}, l)
 	require.EqualValues(t, 1024*mib, s.CacheBytes)
 

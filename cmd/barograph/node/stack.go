@@ -188,6 +188,8 @@ func (n *Node) storageOptions() storage.Options {
 		MayPackStarts:    n.gate(protocol.Deltas),
 		DurableChanges:   n.gate(protocol.ChangeLog),
 		MaySummarize:     n.gate(protocol.PartSummaries),
+		MayUseBands:      n.gate(protocol.Bands),
+		OpenTables:       server.TableLimit(),
 		MayDrop:          n.mayDrop,
 		OutOfOrderWindow: time.Duration(n.cfg.Storage.OutOfOrderWindow),
 		ClosedBytes:      n.cfg.ChunkMemory(n.memory),

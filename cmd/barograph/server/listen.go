@@ -122,3 +122,12 @@ func ConnectionLimit(configured int, logger *slog.Logger) int {
 	}
 	return limit
 }
+
+// TableLimit returns how many files the storage may keep open: half of what connections leave of the limit of open files. It is 0
+// if that limit is unknown.
+func TableLimit() int { return tableLimit(openFiles()) }
+
+func tableLimit(files uint64) int {
+	const enough = 1 << 16 // for up to 4 TiB; each takes some kilobytes of memory
+	return int(min(files/4, enough))
+}

@@ -96,3 +96,9 @@ func TestBodyDeadlineEndsWithTheBody(t *testing.T) {
 type zeros struct{}
 
 func (zeros) Read(p []byte) (int, error) { return len(p), nil }
+
+func TestTableLimit(t *testing.T) {
+	for files, want := range map[uint64]int{0: 0, 1024: 256, 65536: 16384, 1 << 63: 65536} {
+		require.Equal(t, want, tableLimit(files))
+	}
+}
