@@ -103,12 +103,12 @@ func (b *building) addShards(f *head.Flush, shards *series.ShardSet) error {
 // maxOpenTables limits the open files of a flush. After a backfill it may write thousands of slots.
 const maxOpenTables = 32
 
-// spill writes what the builders have collected. Only those of the newest slots continue their tables afterwards.
+// spill writes what the builders have collected. Only those of the newest slots keep their files open.
 func (b *building) spill() error {
 	for i, start := range slices.Sorted(maps.Keys(b.builders)) {
 		err := b.builders[start].Spill()
 		if err == nil && i <= len(b.builders)-maxOpenTables {
-			err = b.builders[start].CloseTable()
+			err = b.builders[start].ReleaseFile()
 		}
 		if err != nil {
 			return err

@@ -97,5 +97,6 @@ func TestFlushOfManySlotsOpensFewFiles(t *testing.T) {
 
 	require.NoError(t, db.Flush(t.Context()))
 	require.Equal(t, maxOpenTables, fs.peak)
+	require.EqualValues(t, 2*len(db.parts.snapshot()), db.store.Metrics().Total().TablesIngested, "one for chunks, and one for the index")
 	require.Equal(t, want, readAll(t, db.DB))
 }

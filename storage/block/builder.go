@@ -157,9 +157,12 @@ func (b *Builder) Spill() error {
 	return nil
 }
 
-// CloseTable ends the current table, so that the builder has no open file until it spills again. After an error no files are left.
-func (b *Builder) CloseTable() error {
-	if err := b.tables.cut(); err != nil {
+// ReleaseFile closes the file of the current table, which is then opened again for each write. After an error no files are left.
+func (b *Builder) ReleaseFile() error {
+	if b.tables.file == nil {
+		return nil
+	}
+	if err := b.tables.file.release(); err != nil {
 		return b.fail(err)
 	}
 	return nil

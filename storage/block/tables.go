@@ -32,6 +32,7 @@ type tables struct {
 	interrupted func() error
 
 	w     *sstable.Writer
+	file  *tableFile // of the latest table
 	paths []string
 	bytes int64
 }
@@ -68,8 +69,8 @@ func (t *tables) create() error {
 		return fmt.Errorf("create table: %w", err)
 	}
 	t.paths = append(t.paths, path)
-	f = vfs.NewSyncingFile(f, vfs.SyncingFileOptions{BytesPerSync: syncBytes})
-	t.w = sstable.NewWriter(objstorageprovider.NewFileWritable(f), tableOptions(t.format))
+	t.file = &tableFile{File: vfs.NewSyncingFile(f, vfs.SyncingFileOptions{BytesPerSync: syncBytes}), fs: t.fs, path: path}
+	t.w = sstable.NewWriter(objstorageprovider.NewFileWritable(t.file), tableOptions(t.format))
 	return nil
 }
 

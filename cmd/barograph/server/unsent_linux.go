@@ -17,6 +17,8 @@ func limitUnsent(c net.Conn) {
 	}
 	if raw, err := tcp.SyscallConn(); err == nil {
 		// The connection works without the option.
-		_ = raw.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, maxUnsentBytes) })
+		_ = raw.Control(func(fd uintptr) {
+			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, maxUnsentBytes)
+		})
 	}
 }
