@@ -129,6 +129,14 @@ func (a *Account) held() int64 {
 	return a.used.Load() + a.earlier.held()
 }
 
+// heldByQuery adds the other accounts of the query, such as those of concurrent slices.
+func (a *Account) heldByQuery() int64 {
+	if a.execution != nil {
+		return a.execution.held.Load()
+	}
+	return a.held()
+}
+
 // totals has the bytes that an account's node, consumer and execution hold.
 type totals struct{ node, consumer, query int64 }
 

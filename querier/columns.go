@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -90,7 +89,7 @@ func (v *vectorizer) each(replace func(x *eval.Expr, at parser.Expr, p eval.Para
 	}
 	e := v.source.engine
 	params := eval.Params{
-		Grid: grid, Lookback: stmt.LookbackDelta.Milliseconds(), Workers: runtime.GOMAXPROCS(0), Helpers: e.helpers,
+		Grid: grid, Lookback: stmt.LookbackDelta.Milliseconds(), Workers: e.cores(), Helpers: e.helpers,
 		MaxSamples: e.opts.MaxSamples, SkipConsumed: e.opts.skipConsumed, Trimmed: true,
 	}
 	return eval.RewriteNested(&stmt.Expr, v.mode, func(x *eval.Expr, at parser.Expr, nesting eval.Nesting) (parser.Expr, error) {

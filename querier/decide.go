@@ -25,6 +25,9 @@ type way struct {
 	rest plan.Plan
 	// request is the request to the nodes. Only with Nodes.
 	request []byte
+	// shares is leaf.Size.Shares on this node. unspread is set if the way uses more replicas than it needs. Only with Nodes.
+	shares   int
+	unspread *way
 }
 
 // decide returns the way that is tried first, given the present state of the cluster. With fetch, other nodes do not
@@ -32,7 +35,7 @@ type way struct {
 func (e *Engine) decide(ctx context.Context, x *eval.Expr, p eval.Params, fetch bool) way {
 	if !fetch {
 		if w, ok := e.byNodes(ctx, x, p); ok {
-			return w
+			return e.spread(ctx, w)
 		}
 	}
 	return byColumns(x, p, e.view())
@@ -43,15 +46,37 @@ func (e *Engine) decide(ctx context.Context, x *eval.Expr, p eval.Params, fetch 
 const maxPushedSelectors = 32
 
 // byNodes returns false if other nodes can't evaluate the expression, or if that has no advantage because this node has
-// a replica of all series or the partial results would not be smaller. A selection that is too large to hold at once
-// also goes this way if it is all on this node, since only partial results can be computed in batches.
+// a replica of all series or the partial results would not be smaller. A large selection also goes this way if it is
+// all on this node, since only partial results can be computed in batches, and in shares for several cores.
 func (e *Engine) byNodes(ctx context.Context, x *eval.Expr, p eval.Params) (way, bool) {
 	v := e.view()
 	if x.Selectors() > maxPushedSelectors || v.Standalone() && !x.ReadsLongRanges(p) || !x.Divisible() {
 		return way{}, false
 	}
 	w, ok := inParts(x, p, v)
-	return w, ok && (hasOtherNodes(w.read, v) || e.own.BatchBits(ctx, x, p) > 0)
+	if !ok {
+		return way{}, false
+	}
+	size := e.own.SizeOf(ctx, x, p)
+	w.shares = size.Shares
+	return w, hasOtherNodes(w.read, v) || size.BatchBits > 0 || size.Shares > 1
+}
+
+// minSpreadShares is the size from which other replicas save more time than their calls take.
+const minSpreadShares = 4
+
+// spread divides a large aggregation among the replicas. It doesn't for rules, which nobody waits for, or while queries are
+// queued, when the other nodes probably have no idle cores either.
+func (e *Engine) spread(ctx context.Context, w way) way {
+	isFit := e.opts.Cluster.Fit
+	if w.shares < minSpreadShares || isFit == nil || len(w.rest.Parts) > 0 || leaf.IsForRule(ctx) || e.gate.clients.queued.Load() > 0 {
+		return w
+	}
+	if spread := w.read.Spread(isFit); len(spread.Parts) > len(w.read.Parts) {
+		w.unspread = new(w)
+		w.read = spread
+	}
+	return w
 }
 
 // inParts returns how the nodes evaluate a divisible expression, even if this is the only one.

@@ -26,7 +26,7 @@
 //
 // # Slices
 //
-// A large range query runs in slices of time, one after the other, with one slot and one timeout (sliced.go). Each slice is an
+// A large range query runs in slices of time, with one slot and one timeout (sliced.go, slicesahead.go). Each slice is an
 // ordinary range query, so other nodes and regions know nothing of slices. Package slicing chooses them from an estimate
 // (slicesize.go). Their results are joined like those of the cache, under the same conditions (joinedslices.go, steps.go). The
 // result so far counts towards the limits on bytes and samples.

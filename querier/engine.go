@@ -1,9 +1,11 @@
 package querier
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -59,6 +61,8 @@ type Engine struct {
 	blocks    *atomic.Pointer[[]Block]
 
 	sliceSizes slicing.Sizes
+	// fixedCores replaces GOMAXPROCS in tests.
+	fixedCores int
 
 	onRestart, onSlice func() // may be nil
 }
@@ -128,6 +132,9 @@ func New(store leaf.Store, opts Options) (*Engine, error) {
 	}
 	return e, nil
 }
+
+// cores returns how many workers may evaluate one query.
+func (e *Engine) cores() int { return cmp.Or(e.fixedCores, runtime.GOMAXPROCS(0)) }
 
 // NewParser returns a parser like that of an Engine with these features.
 func NewParser(features []string) parser.Parser {

@@ -24,8 +24,10 @@ type execution struct {
 	// waiter is nil until it joins the waitlist, whose lock guards it.
 	waiter *waiter
 
+	// counted is set once Options.OnRead has been called.
+	counted atomic.Bool
+
 	// These fields belong to the goroutine that runs the query.
-	counted   bool // Options.OnRead has been called
 	attempts  int
 	isLarge   bool    // It has outlasted the slot for small queries.
 	interrupt func()  // ends the attempt; nil if it may not use that slot
@@ -144,7 +146,5 @@ func (e *Engine) shortOfMemory(ctx context.Context, x *execution, shortage error
 
 // firstRead reports whether Options.OnRead is still to be called, which the caller then does.
 func (x *execution) firstRead() bool {
-	first := !x.counted
-	x.counted = true
-	return first
+	return !x.counted.Swap(true)
 }

@@ -97,6 +97,11 @@ func (v *vectorizer) tryWays(ctx context.Context, x *eval.Expr, p eval.Params, w
 	first := e.decide(ctx, x, p, v.source.fetch)
 	if first.by == explain.Nodes {
 		res, err := v.push(ctx, x, p, first)
+		if first.unspread != nil && err != nil && !errors.Is(err, eval.ErrFallback) && ctx.Err() == nil {
+			// The other replicas may have lower limits, and their results need room here.
+			work.give(0)
+			res, err = v.push(ctx, x, p, *first.unspread)
+		}
 		if !errors.Is(err, eval.ErrFallback) {
 			return res, explain.Nodes, err
 		}
@@ -238,11 +243,12 @@ func (v *vectorizer) read(ctx context.Context, x *eval.Expr, p eval.Params, read
 		return v.source.account.count(1, e.opts.MaxSeries, name)
 	}
 	wanted := x.Selections(p)[0]
+
+	// Of equal chunks of several nodes one is dropped, but not if one is raw, or has the windows of days that only this node returns.
+	isMerged := slices.ContainsFunc(readers.Parts, func(p plan.Part) bool { return p.Merged })
 	sel := series.Selector{
 		Matchers: ms, Mint: readers.Mint, Maxt: readers.Maxt, Take: read.take,
-		Days: wanted.Days, Counters: wanted.Counters, Latest: wanted.Latest,
-		// Of equal chunks of several nodes one is dropped, but not if one is raw.
-		Raw: !slices.ContainsFunc(readers.Parts, func(p plan.Part) bool { return p.Merged }),
+		Days: wanted.Days && !isMerged, Counters: wanted.Counters && !isMerged, Latest: wanted.Latest, Raw: !isMerged,
 	}
 	ctx, selection := v.source.trace.Read(ctx, readers, explain.Series)
 	sets, err := e.fanout.Select(ctx, readers, sel)

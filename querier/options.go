@@ -135,6 +135,8 @@ type Cluster struct {
 	Placement func() *placement.Placement
 	// PlansUnconfirmed reports whether the release of a node knows gaps of the kind placement.Unconfirmed. Default: all do.
 	PlansUnconfirmed func(placement.NodeID) bool
+	// Fit reports whether a node may be given a share of a large aggregation that others could answer. Default: none is.
+	Fit func(placement.NodeID) bool
 }
 
 // view returns Cluster.View, or that of a single node.

@@ -3,7 +3,6 @@ package querier
 import (
 	"context"
 	"errors"
-	"runtime"
 	"sync"
 	"time"
 
@@ -91,7 +90,7 @@ func (e *Engine) computer(j *job) func(context.Context, []*labels.Matcher, *eval
 	return func(ctx context.Context, ms []*labels.Matcher, p *eval.Params) (context.Context, func()) {
 		account, name := j.account, selectorText(ms)+" "+servedName
 		j.subject.Store(computedFor(ms, p.Grid))
-		p.Workers, p.Helpers, p.MaxSamples = runtime.GOMAXPROCS(0), e.helpers, e.opts.MaxSamples
+		p.Workers, p.Helpers, p.MaxSamples = e.cores(), e.helpers, e.opts.MaxSamples
 		p.SkipConsumed = e.opts.skipConsumed
 		p.Hold = func(s chunk.Series) error {
 			account.see(s)

@@ -24,6 +24,9 @@ type slicedRange struct {
 	opts   QueryOptions
 	cutter *slicing.Cutter
 	joined *joinedSlices // set while it runs
+	// workers is how many slices may run at once. ahead has those that have run with an earlier one, and are yet to be joined.
+	workers int
+	ahead   []*sliceTask
 }
 
 // sliceable returns nil if a prepared range query can only run whole.
@@ -52,7 +55,11 @@ func (e *Engine) sliceable(ctx context.Context, whole *query, w Window, opts Que
 	}
 
 	s := &slicedRange{Query: slicing.Query{Analysis: analysis, Key: &key, Steps: steps}, engine: e, text: whole.text, window: w, opts: opts}
-	s.cutter = slicing.NewCutter(s.Query, e.sliceSizes, s.estimator(ctx, whole))
+	estimate := s.estimator(ctx, whole)
+	s.cutter = slicing.NewCutter(s.Query, e.sliceSizes, estimate)
+	if estimate != nil { // Otherwise each slice depends on the size of the one before.
+		s.workers = e.cores()
+	}
 	return s
 }
 
@@ -83,12 +90,11 @@ func (s *slicedRange) evaluateAll(ctx context.Context) (*Result, error) {
 	e := s.engine
 	seriesChecked := e.opts.seriesPerNode // The default limit applies to each slice.
 	triedWhole := false
+	defer s.discardAhead()
 	for !s.cutter.Done() {
-		steps := s.cutter.Next()
+		steps, part, err := s.evaluateNext(ctx)
 		triedWhole = triedWhole || steps == s.Steps
-		canHalve := s.cutter.CanHalve(steps)
-		part, err := s.evaluate(ctx, steps, canHalve)
-		if canHalve && e.fitsIfShorter(err) {
+		if s.cutter.CanHalve(steps) && e.fitsIfShorter(err) {
 			e.metrics.slices.WithLabelValues("halved").Inc()
 			s.cutter.Halve(steps)
 			continue
@@ -106,6 +112,7 @@ func (s *slicedRange) evaluateAll(ctx context.Context) (*Result, error) {
 		// Some annotations are only equal to Prometheus' if the query runs whole. If it can't, those of the slices are merged.
 		if !triedWhole && s.joined.notesDiffer {
 			triedWhole = true
+			s.discardAhead()
 			if res, err := s.evaluate(ctx, s.Steps, true); !e.fitsIfShorter(err) {
 				s.joined.account.Close()
 				return res, err
@@ -114,6 +121,7 @@ func (s *slicedRange) evaluateAll(ctx context.Context) (*Result, error) {
 
 		// The sum over the slices is an upper bound, since it counts a long-lived series in each of them.
 		if !seriesChecked && s.joined.stats.Samples.TotalSeries > int64(e.opts.MaxSeries) {
+			s.discardAhead()
 			if err := s.checkSeries(ctx); err != nil {
 				return nil, err
 			}

@@ -9,6 +9,9 @@ import (
 // SetSliceSizes lets tests cut small data into many slices.
 func (e *Engine) SetSliceSizes(s slicing.Sizes) { e.sliceSizes = s }
 
+// SetCores sets the number of workers, whatever GOMAXPROCS is.
+func (e *Engine) SetCores(n int) { e.fixedCores = n }
+
 // SetDefaultMaxSeries replaces the default of Options.MaxSeries.
 func (e *Engine) SetDefaultMaxSeries(n int) { e.opts.MaxSeries = n }
 

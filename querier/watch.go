@@ -85,7 +85,7 @@ func (w *watch) endLargest() {
 	defer w.mu.Unlock()
 	var largest *Account
 	for a, runs := range w.mu.running {
-		if runs && (largest == nil || a.held() > largest.held()) {
+		if runs && (largest == nil || a.heldByQuery() > largest.heldByQuery()) {
 			largest = a
 		}
 	}

@@ -149,6 +149,12 @@ func (x *scan) condenses(g Grid) bool {
 	return g.Steps == 1 || (maxt-mint+1)/int64(g.Steps) >= timePerValue
 }
 
+// Reduces reports whether the expression is an aggregation whose parts have only a value for each group and step. Dividing it
+// further then costs little, and decides no ties.
+func (x *Expr) Reduces() bool {
+	return x.op != 0 && x.op != partial.Quantile && x.op != partial.CountValues && !x.keepsSeries()
+}
+
 // ReadsLongRanges reports whether the expression reduces so long a time to so few values that it is worth evaluating a
 // share of its series at a time, if they are many.
 func (x *Expr) ReadsLongRanges(p Params) bool {

@@ -2,12 +2,14 @@ package eval
 
 import (
 	"context"
+	"fmt"
+	"runtime/debug"
 	"sync"
 	"sync/atomic"
 )
 
-// Helpers are the extra goroutines that the runs of a node share, so that many concurrent queries don't each start one for every
-// core. A run never waits for a helper: its caller evaluates whatever no helper takes. The zero value is ready for use.
+// Helpers are the extra goroutines for the slices, batches and pieces of all queries of a node, so that these don't each start one for
+// every core. Nobody waits for a helper: the caller evaluates whatever no helper takes. The zero value is ready for use.
 type Helpers struct{ busy atomic.Int64 }
 
 // take reserves a helper, unless so many are busy.
@@ -23,8 +25,17 @@ func (h *Helpers) take(limit int) bool {
 	}
 }
 
-// run calls do for the pieces 0 to n-1, and returns the first error, which cancels the other calls.
-func (h *Helpers) run(ctx context.Context, n, limit int, do func(ctx context.Context, piece int) error) error {
+// Idle returns how many of a node's helpers are free now, if it has so many workers. h may be nil.
+func (h *Helpers) Idle(workers int) int {
+	if h == nil {
+		return 0
+	}
+	return max(0, workers-1-int(h.busy.Load()))
+}
+
+// Run calls do for the tasks 0 to n-1, and returns the first error, which cancels the other calls. It takes helpers while fewer than
+// limit are busy, and returns each after one task. do may call Run.
+func (h *Helpers) Run(ctx context.Context, n, limit int, do func(ctx context.Context, task int) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var (
@@ -32,7 +43,7 @@ func (h *Helpers) run(ctx context.Context, n, limit int, do func(ctx context.Con
 		helping sync.WaitGroup
 	)
 	one := func(i int) {
-		if err := do(ctx, i); err != nil {
+		if err := runTask(ctx, i, do); err != nil {
 			first.CompareAndSwap(nil, &err)
 			cancel()
 		}
@@ -47,9 +58,23 @@ func (h *Helpers) run(ctx context.Context, n, limit int, do func(ctx context.Con
 			one(i)
 		})
 	}
+
+	// The caller's core is free while it waits, so the remaining tasks may take another helper.
+	h.busy.Add(-1)
 	helping.Wait()
+	h.busy.Add(1)
 	if err := first.Load(); err != nil {
 		return *err
 	}
 	return nil
+}
+
+// runTask turns a panic into an error. As in promql, a bug in the evaluation must not crash the node.
+func runTask(ctx context.Context, i int, do func(context.Context, int) error) (err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			err = fmt.Errorf("evaluate over columns: unexpected: %v\n%s", p, debug.Stack())
+		}
+	}()
+	return do(ctx, i)
 }

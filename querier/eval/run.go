@@ -3,8 +3,6 @@ package eval
 import (
 	"cmp"
 	"context"
-	"fmt"
-	"runtime/debug"
 	"sync/atomic"
 	"time"
 
@@ -20,6 +18,8 @@ type Params struct {
 	Lookback int64 // milliseconds
 	// Workers is the most pieces into which the series are split. The result depends on it, but not on how many helpers are free.
 	Workers int
+	// Cores limits the busy helpers, if the run is one of several among which the workers are divided. The default is Workers.
+	Cores int
 	// Helpers evaluate pieces beside the caller. If it is nil, the run has helpers of its own.
 	Helpers *Helpers
 	// MaxSamples is the most values that all series may have together.
@@ -190,19 +190,14 @@ func (r *run) work(ctx context.Context) error {
 		r.found = make([]Series, len(r.groups.list))
 	}
 	one := func(ctx context.Context, i int) (err error) {
-		defer func() { // As in promql, a bug in the evaluation must not crash the node.
-			if p := recover(); p != nil {
-				err = fmt.Errorf("evaluate over columns: unexpected: %v\n%s", p, debug.Stack())
-			}
-		}()
 		r.pieces[i], err = r.piece(ctx, r.order[bounds[i]:bounds[i+1]])
 		return err
 	}
 	if len(r.pieces) == 1 {
-		return one(ctx, 0)
+		return runTask(ctx, 0, one)
 	}
 	begin := time.Now()
-	err := cmp.Or(r.params.Helpers, &Helpers{}).run(ctx, len(r.pieces), r.params.Workers-1, func(ctx context.Context, i int) error {
+	err := cmp.Or(r.params.Helpers, &Helpers{}).Run(ctx, len(r.pieces), cmp.Or(r.params.Cores, r.params.Workers)-1, func(ctx context.Context, i int) error {
 		defer func(begin time.Time) { r.overlap.Add(int64(time.Since(begin))) }(time.Now())
 		return one(ctx, i)
 	})

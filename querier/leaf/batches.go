@@ -57,25 +57,48 @@ func (l *Leaf) batchBytesFor(p eval.Params) int64 {
 // BatchBits returns the number of leading bits of a fingerprint by which the series of a divisible expression should be
 // split into batches. It is 0 if they can be read at once.
 func (l *Leaf) BatchBits(ctx context.Context, x *eval.Expr, p eval.Params) uint8 {
+	return l.SizeOf(ctx, x, p).BatchBits
+}
+
+// Size is the estimated size of what a divisible expression selects from a store.
+type Size struct {
+	// BatchBits is the result of Leaf.BatchBits.
+	BatchBits uint8
+	// Shares is among how many cores or nodes the expression is worth dividing.
+	Shares int
+}
+
+// SizeOf returns zero unless the expression reads long ranges. Other queries are too many and too quick to pay for an estimate.
+func (l *Leaf) SizeOf(ctx context.Context, x *eval.Expr, p eval.Params) (size Size) {
 	store, ok := l.store.(Estimator)
 	if !ok || !x.ReadsLongRanges(p) {
-		return 0
+		return size
 	}
 	total := int64(0)
 	for _, s := range x.Selections(p) {
 		sel := series.Selector{Matchers: s.Matchers, Mint: s.Mint, Maxt: s.Maxt, Days: s.Days}
 		n, err := store.EstimateBytes(ctx, bounded(ctx, sel))
 		if err != nil {
-			return 0 // The selection reports it.
+			return size // The selection reports it.
 		}
 		total += n
 	}
-	return uint8(min(bits.Len64(uint64(total/l.batchBytesFor(p))), maxBatchBits))
+
+	size.BatchBits = uint8(min(bits.Len64(uint64(total/l.batchBytesFor(p))), maxBatchBits))
+	if x.Reduces() {
+		size.Shares = int(total / min(minShareBytes, l.batchBytes>>maxShareBits))
+	}
+	return size
 }
 
 // OverBatches is Over, but splits a long range into batches by up to maxBits bits of the fingerprints. It takes the memory
 // of the largest batch, of what the store reads ahead, and of the merged result.
 func (l *Leaf) OverBatches(ctx context.Context, read Select, sel series.Selector, req Request, maxBits uint8) (*Partial, error) {
+	return l.overBatches(ctx, read, sel, req, maxBits, 1)
+}
+
+// overBatches divides each batch among up to so many workers, which call read concurrently.
+func (l *Leaf) overBatches(ctx context.Context, read Select, sel series.Selector, req Request, maxBits uint8, workers int) (*Partial, error) {
 	if !req.Expr.ReadsLongRanges(req.Params) || sel.Shards != nil && sel.Shards.Len() == 0 {
 		return Over(ctx, read, sel, req)
 	}
@@ -86,7 +109,9 @@ func (l *Leaf) OverBatches(ctx context.Context, read Select, sel series.Selector
 	var merged *eval.Part
 	memory := &peakMemory{take: sel.Take}
 	sel.Take = memory.add
-	estimated := min(l.BatchBits(ctx, req.Expr, req.Params), maxBits)
+	size := l.SizeOf(ctx, req.Expr, req.Params)
+	estimated := min(size.BatchBits, maxBits)
+	sharing := newSharing(req, workers, size)
 	for b := (batcher{bits: estimated, minBits: estimated, maxBits: maxBits, bytes: l.batchBytesFor(req.Params)}); !b.done(); {
 		batch := sel
 		batch.Shards = b.shards(sel.Shards)
@@ -99,10 +124,11 @@ func (l *Leaf) OverBatches(ctx context.Context, read Select, sel series.Selector
 		}
 
 		limit := selectionLimit{max: b.limit()}
-		part, err := Over(ctx, limit.around(read), batch, req)
+		part, err := sharing.over(ctx, limit.around(read), batch, b.limit())
 		switch {
 		case limit.exceeded():
 			b.halve()
+		case errors.Is(err, errUnshared):
 		case err != nil || b.bits == 0:
 			return part, err
 		default:
@@ -136,14 +162,18 @@ func (l *selectionLimit) exceeded() bool { return l.taken.Load() > l.max }
 
 func (l *selectionLimit) around(read Select) Select {
 	return func(ctx context.Context, sel series.Selector) (chunk.SeriesSet, error) {
-		take := sel.Take
-		sel.Take = func(n int64) error {
-			if l.taken.Add(n) > l.max {
-				return errBatchTooLarge
-			}
-			return take(n)
-		}
+		sel.Take = l.before(sel.Take)
 		return read(ctx, sel)
+	}
+}
+
+// before returns a function that applies the limit, and then calls take.
+func (l *selectionLimit) before(take func(int64) error) func(int64) error {
+	return func(n int64) error {
+		if l.taken.Add(n) > l.max {
+			return errBatchTooLarge
+		}
+		return take(n)
 	}
 }
 
@@ -159,15 +189,15 @@ type peakMemory struct {
 
 func (m *peakMemory) add(n int64) error {
 	m.mu.Lock()
-	m.mu.used += n
-	more := max(m.mu.used-m.mu.peak, 0)
-	m.mu.peak += more
-	m.mu.Unlock()
-
-	if more == 0 {
-		return nil
+	defer m.mu.Unlock()
+	if more := m.mu.used + n - m.mu.peak; more > 0 {
+		if err := m.take(more); err != nil {
+			return err
+		}
+		m.mu.peak += more
 	}
-	return m.take(more)
+	m.mu.used += n
+	return nil
 }
 
 // reset records that nothing is in use.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"runtime"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -140,9 +141,14 @@ func (l *Leaf) Select(ctx context.Context, sel series.Selector) (chunk.SeriesSet
 func (l *Leaf) Partial(ctx context.Context, sel series.Selector, req Request) (*Partial, error) {
 	var read Reading
 	see := ObserverOf(ctx)
-	ctx = Observe(ctx, func(r Reading) { read.Join(r) })
+	var readMu sync.Mutex
+	ctx = Observe(ctx, func(r Reading) {
+		readMu.Lock()
+		defer readMu.Unlock()
+		read.Join(r)
+	})
 	sel.Raw = true
-	part, err := l.OverBatches(ctx, l.Select, sel, req, maxBatchBits)
+	part, err := l.overBatches(ctx, l.Select, sel, req, maxBatchBits, req.Params.Workers)
 	if err != nil {
 		return nil, err
 	}

@@ -60,8 +60,7 @@ type replica struct {
 
 type timeRange struct{ mint, maxt int64 }
 
-// lay assigns shards to nodes for some times, without the excluded nodes. nil is all shards.
-func (l *layout) lay(mint, maxt int64, shards *series.ShardSet, without []Node) ([]Part, []Missing) {
+func (l *layout) newLayer(mint, maxt int64) *layer {
 	y := &layer{
 		layout: l, mint: mint, maxt: maxt,
 		out: make([]bool, len(l.alive)), gaps: make([][]placement.Gap, len(l.alive)),
@@ -76,6 +75,12 @@ func (l *layout) lay(mint, maxt int64, shards *series.ShardSet, without []Node) 
 			}
 		}
 	}
+	return y
+}
+
+// lay assigns shards to nodes for some times, without the excluded nodes. nil is all shards.
+func (l *layout) lay(mint, maxt int64, shards *series.ShardSet, without []Node) ([]Part, []Missing) {
+	y := l.newLayer(mint, maxt)
 	for _, n := range without {
 		if i, ok := l.place[n.ID]; ok {
 			y.out[i] = true
@@ -98,16 +103,20 @@ func (y *layer) preferred(s series.Shard) int {
 			best = int(i)
 		}
 	}
-	if best < 0 || y.silent[best] {
+	if best < 0 || y.silent[best] || y.hasGap(best, s) {
 		return -1
 	}
+	return best
+}
+
+func (y *layer) hasGap(node int, s series.Shard) bool {
 	first, _ := s.Fingerprints(y.placement.Bits)
-	for i := range y.gaps[best] {
-		if y.gaps[best][i].Shards.Has(first) {
-			return -1
+	for i := range y.gaps[node] {
+		if y.gaps[node][i].Shards.Has(first) {
+			return true
 		}
 	}
-	return best
+	return false
 }
 
 func (y *layer) shard(s series.Shard) {

@@ -73,6 +73,7 @@ func NewPlacedCluster(tb testing.TB, p *placement.Placement, stores []leaf.Store
 		opts.Cluster = querier.Cluster{
 			Self: nodeID(i), View: func() plan.View { return c.view(i) }, Placement: func() *placement.Placement { return p },
 			Reach: func(n plan.Node) (leaf.Node, error) { return c.reach(i, n) },
+			Fit:   func(placement.NodeID) bool { return true },
 		}
 		e, err := querier.New(store, opts)
 		if err != nil {

@@ -1,6 +1,7 @@
 package block
 
 import (
+	"cmp"
 	"sync"
 	"unsafe"
 
@@ -78,7 +79,7 @@ func (a *symbolsAhead) has(picks []pick) bool {
 // load replaces the symbols by those of the series from a batch on.
 func (a *symbolsAhead) load(s *selection) error {
 	a.ordinals, a.symbols = roaring.New(), nil
-	ahead, from := s.sel.ReadAhead, firstPrefix(s.sel.Shards)
+	ahead, from := s.sel.ReadAhead, firstPrefix(cmp.Or(s.sel.ReadAhead.Current, s.sel.Shards))
 	upcoming, err := s.part.within(s.reader, s.header, ahead.Shards.Between(from, min(from+a.reach, series.Prefixes)))
 	if err != nil {
 		return err

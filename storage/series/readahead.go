@@ -7,6 +7,8 @@ import "sync"
 type ReadAhead struct {
 	// Shards are those of all the selections together; nil means all.
 	Shards *ShardSet
+	// Current is set if several selections run at once, and has the shards of all of these.
+	Current *ShardSet
 	// Bytes is about how much memory may be kept for each distinct selector.
 	Bytes int64
 	// Take is called for that memory, in place of Selector.Take. It must not be nil.

@@ -516,6 +516,7 @@ func (r *member) querier() querier.Cluster {
 	return querier.Cluster{
 		Self: r.cluster.Self(),
 		View: r.now,
+		Fit:  func(id placement.NodeID) bool { return r.node.fitness.Fit(id) },
 		CatchUp: func(ctx context.Context, from plan.Node, epoch uint64) (plan.View, error) {
 			if err := r.cluster.CatchUp(ctx, from.ID, epoch); err != nil {
 				return plan.View{}, err
