@@ -135,7 +135,7 @@ func (a *agedNodes) measureQuery(ctx context.Context, q agedQuery) (agedCost, er
 		for _, run := range runs[1:] {
 			warm = append(warm, run.cpu)
 		}
-		if q.kind == yearGraph && cold[0] < cheap && len(cold) < maxProcesses {
+		if (q.kind == yearGraph || q.kind == localGraph) && cold[0] < cheap && len(cold) < maxProcesses {
 			continue
 		}
 
@@ -158,7 +158,7 @@ func (a *agedNodes) runInNewProcess(ctx context.Context, q agedQuery) (_ []meter
 	defer s.kill() // It gets no chance to save caches for the next process.
 
 	runs := make([]meteredRequest, 1)
-	if q.kind == yearGraph || q.kind == yearJoin {
+	if q.kind == yearGraph || q.kind == localGraph || q.kind == yearJoin {
 		runs = make([]meteredRequest, 2)
 	}
 	for i := range runs {

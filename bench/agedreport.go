@@ -38,9 +38,9 @@ func (c agedCost) String() string {
 	case c.failure != nil:
 		return "refused"
 	case c.warm == 0:
-		return fmt.Sprintf("%s; %s MiB", figure(c.cold), inMiB(c.peakBytes))
+		return fmt.Sprintf("%s; %d; %s MiB", figure(c.cold), c.elapsed.Milliseconds(), inMiB(c.peakBytes))
 	}
-	return fmt.Sprintf("%s / %s; %s MiB", figure(c.cold), figure(c.warm), inMiB(c.peakBytes))
+	return fmt.Sprintf("%s / %s; %d; %s MiB", figure(c.cold), figure(c.warm), c.elapsed.Milliseconds(), inMiB(c.peakBytes))
 }
 
 // column returns an empty column if the store was not measured.
@@ -63,7 +63,7 @@ func (r *agedResults) print(out io.Writer) {
 		fmt.Fprintln(out)
 	}
 
-	row(r.set+": CPU ms, cold / warm; peak memory", func(c agedColumn) string { return c.store + " " + c.version })
+	row(r.set+": CPU ms, cold / warm; elapsed ms; peak memory", func(c agedColumn) string { return c.store + " " + c.version })
 	row("---", func(agedColumn) string { return "---:" })
 	for _, q := range r.queries {
 		row(q.name, func(c agedColumn) string {
@@ -96,8 +96,11 @@ func (r *agedResults) summarize(table *figureTable) {
 			table.set(r.set+": "+row, goal, store, text)
 		}
 
-		if graphs, cold, warm := r.meanRatios(ours, victoria); graphs > 0 {
+		if graphs, cold, warm := r.meanRatios(yearGraph, ours, victoria); graphs > 0 {
 			set(fmt.Sprintf("%d graphs of a year, × VictoriaMetrics, cold / warm", graphs), "≤ 0.33; raw ≤ 0.7", "%s / %s", cold, warm)
+		}
+		if graphs, cold, warm := r.meanRatios(localGraph, ours, victoria); graphs > 0 {
+			set(fmt.Sprintf("%d daily graphs at UTC+8, × VictoriaMetrics, cold / warm", graphs), "tiers ≤ 0.7", "%s / %s", cold, warm)
 		}
 		for _, q := range r.queries {
 			cost, base := ours.figures(q.name), ours.figures(q.base)
@@ -115,10 +118,10 @@ func (r *agedResults) summarize(table *figureTable) {
 	}
 }
 
-// meanRatios returns the number of graphs of a year, and the geometric means of the ratios of their CPU times.
-func (r *agedResults) meanRatios(ours, theirs agedColumn) (graphs int, cold, warm float64) {
+// meanRatios returns the number of graphs of a kind, and the geometric means of the ratios of their CPU times.
+func (r *agedResults) meanRatios(kind agedKind, ours, theirs agedColumn) (graphs int, cold, warm float64) {
 	for _, q := range r.queries {
-		if q.kind == yearGraph {
+		if q.kind == kind {
 			a, b := ours.figures(q.name), theirs.figures(q.name)
 			cold += math.Log(a.cold / b.cold)
 			warm += math.Log(a.warm / b.warm)

@@ -16,6 +16,7 @@ type agedKind int
 
 const (
 	yearGraph   agedKind = iota // the geometric means
+	localGraph                  // the same, for days that begin at local midnight
 	yearJoin                    // the ratio to its base
 	longGraph                   // the ratios of CPU time and memory to its base
 	labelList                   // the ratio to VictoriaMetrics
@@ -49,6 +50,8 @@ const (
 type agedGraph struct {
 	days, endsDaysAgo int
 	step              time.Duration
+	// zone is the offset from UTC. Grafana aligns the steps to local time.
+	zone time.Duration
 }
 
 // form returns the parameters that Grafana sends for a panel, if it knows the scrape interval.
@@ -56,7 +59,7 @@ func (g agedGraph) form(h aged.History, panel string) url.Values {
 	rateInterval := max(g.step+h.Interval, 4*h.Interval)
 	variables := strings.NewReplacer("$__rate_interval", model.Duration(rateInterval).String(), "$__interval", model.Duration(g.step).String())
 
-	to := h.End - int64(g.endsDaysAgo)*oneDay.Milliseconds()
+	to := h.End - int64(g.endsDaysAgo)*oneDay.Milliseconds() - g.zone.Milliseconds()
 	q := rangeQuery{query: variables.Replace(panel), from: to - int64(g.days)*oneDay.Milliseconds(), to: to, step: g.step}
 	return q.form()
 }
@@ -82,6 +85,10 @@ func yearQueries(h aged.History) []agedQuery {
 	graph := func(name, panel string, step time.Duration) agedQuery {
 		return agedQuery{name: name, kind: yearGraph, path: rangePath, form: agedGraph{days: 365, step: step}.form(h, panel)}
 	}
+	local := func(name, panel string) agedQuery {
+		days := agedGraph{days: 365, step: oneDay, zone: 8 * time.Hour}
+		return agedQuery{name: name + " at UTC+8", kind: localGraph, path: rangePath, form: days.form(h, panel)}
+	}
 	plain, join := graph("memory by namespace", memoryPanel, 12*time.Hour), graph("join", joinPanel, 12*time.Hour)
 	join.kind, join.base = yearJoin, plain.name
 	total := url.Values{"query": {"sum(increase(container_cpu_usage_seconds_total[1y]))"}, "time": {seconds(h.End)}}
@@ -93,6 +100,9 @@ func yearQueries(h aged.History) []agedQuery {
 		graph("peak memory", peakPanel, 6*time.Hour),
 		plain,
 		join,
+		local("CPU by namespace", cpuPanel),
+		local("daily CPU time", usagePanel),
+		local("peak memory", peakPanel),
 		{name: "instant increase of a year", kind: ungraded, path: instantPath, form: total},
 	}
 }
