@@ -31,13 +31,14 @@ type Head struct {
 	// generation of the next series to be created.
 	generation atomic.Uint32
 
-	slots      slots
-	spiller    spiller
-	restorer   restorer
-	maxTime    atomic.Int64
-	outOfOrder atomic.Int64 // see OutOfOrder
-	exemplars  exemplars
-	metadata   metadata
+	slots       slots
+	spiller     spiller
+	restorer    restorer
+	maxTime     atomic.Int64
+	outOfOrder  atomic.Int64 // see OutOfOrder
+	lateLookups lookupBudget
+	exemplars   exemplars
+	metadata    metadata
 
 	flushing sync.Mutex // held from StartFlush to the flush's end
 
