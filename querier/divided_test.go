@@ -33,6 +33,7 @@ type slowStore struct {
 	// failing is the number of a selection that fails after those beside it have been evaluated.
 	failing int64
 	hangs   bool
+	delay   time.Duration // in addition to selectTime
 }
 
 func (s *slowStore) EstimateBytes(ctx context.Context, sel series.Selector) (int64, error) {
@@ -49,7 +50,7 @@ func (s *slowStore) Select(ctx context.Context, sel series.Selector) (chunk.Seri
 		backoff.Sleep(ctx, 2*selectTime)
 		return nil, errors.New("no memory")
 	}
-	backoff.Sleep(ctx, selectTime)
+	backoff.Sleep(ctx, selectTime+s.delay)
 	bytes, _ := s.churnStore.EstimateBytes(ctx, sel) // The selection returns the same error.
 	s.selected.Add(bytes / churnSeriesBytes)
 	return s.churnStore.Select(ctx, sel)
@@ -134,6 +135,21 @@ func TestReplicasShareAnAggregation(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestReplicaHangsAfterLongQueries(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c, stores := newSlowCluster(t, 3)
+		for _, s := range stores {
+			s.delay = time.Second
+		}
+		for range 9 { // Their hedges lose, and use up the credit.
+			churnGraph(t.Context(), t, c.Engines[0], churnSum, querier.QueryOptions{})
+		}
+		c.Wait()
+		stores[1].hangs = true
+		require.InDelta(t, 9.5, timeChurnGraph(t.Context(), t, c.Engines[0], churnSum).Seconds(), 0.5)
+	})
 }
 
 func TestWhatDoesNotSpread(t *testing.T) {

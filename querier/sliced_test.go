@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -226,11 +227,14 @@ func TestSeriesBetweenSlicesCount(t *testing.T) {
 type deadlineStore struct {
 	*churnStore
 	deadlines map[time.Time]int
+	mu        *sync.Mutex
 }
 
 func (s deadlineStore) Select(ctx context.Context, sel series.Selector) (chunk.SeriesSet, error) {
 	deadline, _ := ctx.Deadline()
+	s.mu.Lock()
 	s.deadlines[deadline]++
+	s.mu.Unlock()
 	return s.churnStore.Select(ctx, sel)
 }
 
@@ -240,7 +244,7 @@ func TestSlicesShareTheTimeoutAndStatistics(t *testing.T) {
 	perStep := querier.QueryOptions{PerStepStats: true}
 	want := churnGraph(t.Context(), t, openChurnEngine(t, store, opts), expr, perStep).Stats.Samples
 
-	recorder := deadlineStore{store, map[time.Time]int{}}
+	recorder := deadlineStore{store, map[time.Time]int{}, new(sync.Mutex)}
 	opts.MaxQueryBytes = churnLimit
 	got := churnGraph(t.Context(), t, openChurnEngine(t, recorder, opts), expr, perStep).Stats.Samples
 	require.Len(t, recorder.deadlines, 1)

@@ -44,6 +44,18 @@ type fanoutCall[T any] struct {
 	slots  chan struct{}
 
 	newest newest
+	// overdue is when the other parts of a spread plan have taken far longer than the first that ended; nil until one has.
+	overdue atomic.Pointer[time.Time]
+}
+
+// overdueFactor allows for replicas with twice the bands, and with cold caches.
+const overdueFactor = 8
+
+// isOverdue reports whether a part is hedged even without credit. Long requests use that up, and a replica that hangs would then
+// hold up a query that does not need it.
+func (a *fanoutCall[T]) isOverdue() bool {
+	since := a.overdue.Load()
+	return since != nil && time.Now().After(*since)
 }
 
 // all asks for every part, and returns the outcomes in the order of the parts.
@@ -54,8 +66,14 @@ func (a *fanoutCall[T]) all(ctx context.Context) ([]Outcome[T], error) {
 	a.slots, a.newest = make(chan struct{}, maxAtOnce), newest{turn: make(chan struct{}, 1), plan: a.plan}
 	out := make([]Outcome[T], len(a.plan.Parts))
 	var parts sync.WaitGroup
+	began := time.Now()
 	for i, part := range a.plan.Parts {
-		parts.Go(func() { out[i] = a.part(ctx, part) })
+		parts.Go(func() {
+			out[i] = a.part(ctx, part)
+			if a.plan.IsSpread {
+				a.overdue.CompareAndSwap(nil, new(began.Add(overdueFactor*time.Since(began))))
+			}
+		})
 	}
 	parts.Wait()
 	answered, err := settle(out)
@@ -178,7 +196,7 @@ func (r *race[T]) hedge(ctx context.Context) (giveUp bool) {
 	if r.waited = true; divided && !waited {
 		return false
 	}
-	if !r.fanout.delays.allow() {
+	if !r.fanout.delays.allow() && !r.isOverdue() {
 		r.fanout.metrics.hedges.WithLabelValues("refused").Inc()
 		return false
 	}

@@ -44,6 +44,8 @@ type Plan struct {
 	Parts []Part
 	// Missing is the shards and times without enough replicas.
 	Missing []Missing
+	// IsSpread says that the parts are of about equal size, and on more nodes than the query needs.
+	IsSpread bool
 
 	layout *layout
 }

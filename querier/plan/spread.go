@@ -29,7 +29,7 @@ func (p Plan) Spread(isFit func(placement.NodeID) bool) Plan {
 			y.add(s, y.replicaOfBand(s, y.place[part.Node.ID]), timeRange{p.Mint, p.Maxt}, false, false)
 		}
 	}
-	p.Parts = y.parts
+	p.Parts, p.IsSpread = y.parts, true
 	return p
 }
 
