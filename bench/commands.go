@@ -150,6 +150,12 @@ var commands = []*command{
 		run:    func(s *settings, ctx context.Context, out io.Writer) error { return s.runCold(ctx, out, s.cold) },
 	},
 	{
+		name: "cores", summary: "measure how well one large query uses many cores and nodes",
+		shared: []string{"baseline"},
+		own:    (*settings).coresFlags,
+		run:    func(s *settings, ctx context.Context, out io.Writer) error { return s.runCores(ctx, out, s.cores) },
+	},
+	{
 		name: "aged", summary: "build a store with a long history, and measure moves, repair and other copies of it, or queries of a year",
 		shared: []string{"seed"},
 		own:    (*settings).agedFlags,

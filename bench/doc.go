@@ -80,6 +80,9 @@
 //
 //	days ──► [seal] ──► the last six hours ──► flush, restart ──► [each panel] ──► [the same, warm]
 //
+// The command "cores" repeats large queries on a node with 1, 2 and 16 workers, and on clusters. It computes their longest chains from
+// the labels of package tasks in a CPU profile.
+//
 // In "live", a million series arrive in real time, at a single node or a cluster:
 //
 //	scrapes, spread evenly over ten seconds ──► [series are created] ──► [measured] ──► check that all samples are stored

@@ -30,6 +30,7 @@ type settings struct {
 	overload         overloadRun
 	crowd            crowdRun
 	cold             coldRun
+	cores            coresRun
 	aged             agedRun
 }
 
@@ -159,6 +160,12 @@ func (s *settings) coldFlags(fs *flag.FlagSet) {
 	fs.IntVar(&s.cold.wide, "large", 50_000, "series of the large metric; 2,000 other metrics have about as many together")
 	fs.IntVar(&s.cold.days, "days", 2, "sealed days")
 	fs.BoolVar(&s.cold.onlyFlush, "flush", false, "instead of queries, measure one flush of all series in Barograph")
+}
+
+func (s *settings) coresFlags(fs *flag.FlagSet) {
+	fs.StringVar(&s.cores.parts, "parts", "year,recent,cluster", "what to measure: a year on one node, a sealed day and the head, and the year on three and six nodes")
+	fs.IntVar(&s.cores.pods, "pods", 150, "pods that start on each day of the year")
+	fs.DurationVar(&s.cores.each, "for", 3*time.Second, "time for which each query is repeated")
 }
 
 func (s *settings) agedFlags(fs *flag.FlagSet) {
