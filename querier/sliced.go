@@ -23,7 +23,9 @@ type slicedRange struct {
 	window Window
 	opts   QueryOptions
 	cutter *slicing.Cutter
-	joined *joinedSlices // set while it runs
+	// sliceBytes is the intended size of a slice's selections.
+	sliceBytes int64
+	joined     *joinedSlices // set while it runs
 	// workers is how many slices may run at once. ahead has those that have run with an earlier one, and are yet to be joined.
 	workers int
 	ahead   []*sliceTask
@@ -55,11 +57,14 @@ func (e *Engine) sliceable(ctx context.Context, whole *query, w Window, opts Que
 	}
 
 	s := &slicedRange{Query: slicing.Query{Analysis: analysis, Key: &key, Steps: steps}, engine: e, text: whole.text, window: w, opts: opts}
-	estimate := s.estimator(ctx, whole)
-	s.cutter = slicing.NewCutter(s.Query, e.sliceSizes, estimate)
+	estimate, sizes := s.estimator(ctx, whole), e.sliceSizes
 	if estimate != nil { // Otherwise each slice depends on the size of the one before.
 		s.workers = e.cores()
 	}
+	if analysis.Joins {
+		sizes = sizes.DividedAmong(1 + e.helpers.Idle(s.workers))
+	}
+	s.cutter, s.sliceBytes = slicing.NewCutter(s.Query, sizes, estimate), sizes.Bytes
 	return s
 }
 

@@ -48,7 +48,7 @@ func (s *slicedRange) roomAhead() int64 {
 // planAhead lists the next slice, and as many more as there are workers and memory for.
 func (s *slicedRange) planAhead(ctx context.Context) {
 	e := s.engine
-	count := min(int64(1+e.helpers.Idle(s.workers)), s.roomAhead()/max(1, sliceHeadroom*e.sliceSizes.Bytes))
+	count := min(int64(1+e.helpers.Idle(s.workers)), s.roomAhead()/max(1, sliceHeadroom*s.sliceBytes))
 	if count < 1 || e.executionOf(ctx).waiter != nil || s.joined.account.MemoryIsShort() {
 		count = 1
 	}
@@ -78,7 +78,7 @@ func (s *slicedRange) evaluateAhead(ctx context.Context) error {
 	defer timers.GetTimer(stats.ExecTotalTime).Start().Stop()
 	defer timers.GetTimer(stats.EvalTotalTime).Start().Stop()
 	defer timers.GetTimer(stats.InnerEvalTime).Start().Stop()
-	return e.helpers.Run(ctx, len(s.ahead), s.workers-1, func(ctx context.Context, i int) (err error) {
+	return e.helpers.Run(ctx, "slice", len(s.ahead), s.workers-1, func(ctx context.Context, i int) (err error) {
 		task := s.ahead[i]
 		task.result, err = e.evaluate(ctx, task.query, s.opts)
 		task.query = nil

@@ -1,11 +1,14 @@
 package storage
 
 import (
+	"context"
 	"fmt"
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/barograph-db/barograph/storage/tasks"
 )
 
 const (
@@ -32,31 +35,32 @@ func (p *readerPool) tryTake() bool {
 
 // each calls read for the numbers up to n, with up to maxReaders goroutines, and returns the first error. It never waits for an
 // extra reader.
-func (p *readerPool) each(n, maxReaders int, read func(i int) error) error {
-	tasks := &readTasks{count: int64(n), read: read}
+func (p *readerPool) each(ctx context.Context, n, maxReaders int, read func(i int) error) error {
+	queue := &readTasks{count: int64(n), read: read}
 	if n < 2 || maxReaders < 2 {
-		tasks.work()
-		return tasks.err()
+		queue.work()
+		return queue.err()
 	}
 
+	work := func(lane int) { tasks.Do(ctx, "reader", lane, func(context.Context) { queue.work() }) }
 	var extra sync.WaitGroup
 	extra.Add(1)
 	recruit := time.AfterFunc(readerDelay, func() {
 		defer extra.Done()
-		for wanted := min(int64(maxReaders-1), tasks.count-tasks.taken.Load()); wanted > 0 && p.tryTake(); wanted-- {
+		for wanted := min(int64(maxReaders-1), queue.count-queue.taken.Load()); wanted > 0 && p.tryTake(); wanted-- {
 			extra.Go(func() {
 				defer p.busy.Add(-1)
-				tasks.work()
+				work(int(wanted))
 			})
 		}
 	})
 
-	tasks.work()
+	work(0)
 	if recruit.Stop() {
 		extra.Done()
 	}
 	extra.Wait()
-	return tasks.err()
+	return queue.err()
 }
 
 type readTasks struct {

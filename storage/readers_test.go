@@ -22,7 +22,7 @@ func TestReadersComeFromOnePool(t *testing.T) {
 		var all sync.WaitGroup
 		for range selections {
 			all.Go(func() {
-				_ = pool.each(parts, maxReadersOfOne, func(int) error {
+				_ = pool.each(t.Context(), parts, maxReadersOfOne, func(int) error {
 					reading.Add(1)
 					defer reading.Add(-1)
 					time.Sleep(time.Second)
@@ -47,7 +47,7 @@ func TestFailedReaderStopsTheOthers(t *testing.T) {
 		bubble.Test(t, func(t *testing.T) {
 			var pool readerPool
 			began := time.Now()
-			require.ErrorContains(t, pool.each(100, maxReadersOfOne, func(i int) error {
+			require.ErrorContains(t, pool.each(t.Context(), 100, maxReadersOfOne, func(i int) error {
 				if i == 3 {
 					return fail()
 				}

@@ -87,9 +87,12 @@ func (db *DB) selectParts(ctx context.Context, sel series.Selector, stones []*to
 	if sel.Bulk || len(sel.Matchers) == 0 {
 		maxReaders = 1
 	}
+	if len(parts) >= maxReadersOfOne {
+		sel.Workers = nil // The readers divide the work already.
+	}
 
 	runs, readSuccessors := make([][]chunk.Series, len(parts)), new(sync.Map)
-	return runs, db.readers.each(len(parts), maxReaders, func(i int) (err error) {
+	return runs, db.readers.each(ctx, len(parts), maxReaders, func(i int) (err error) {
 		if err := ctx.Err(); err != nil {
 			return err
 		}

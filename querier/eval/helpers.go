@@ -1,11 +1,14 @@
 package eval
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
+
+	"github.com/barograph-db/barograph/storage/tasks"
 )
 
 // Helpers are the extra goroutines for the slices, batches and pieces of all queries of a node, so that these don't each start one for
@@ -34,28 +37,30 @@ func (h *Helpers) Idle(workers int) int {
 }
 
 // Run calls do for the tasks 0 to n-1, and returns the first error, which cancels the other calls. It takes helpers while fewer than
-// limit are busy, and returns each after one task. do may call Run.
-func (h *Helpers) Run(ctx context.Context, n, limit int, do func(ctx context.Context, task int) error) error {
+// limit are busy, and returns each after one task. do may call Run. kind names the tasks in profiles.
+func (h *Helpers) Run(ctx context.Context, kind string, n, limit int, do func(ctx context.Context, task int) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var (
 		first   atomic.Pointer[error]
 		helping sync.WaitGroup
 	)
-	one := func(i int) {
-		if err := runTask(ctx, i, do); err != nil {
-			first.CompareAndSwap(nil, &err)
-			cancel()
-		}
+	one := func(i, lane int) {
+		tasks.Do(ctx, kind, lane, func(ctx context.Context) {
+			if err := runTask(ctx, i, do); err != nil {
+				first.CompareAndSwap(nil, &err)
+				cancel()
+			}
+		})
 	}
 	for i := 0; i < n && first.Load() == nil; i++ {
 		if i == n-1 || !h.take(limit) {
-			one(i)
+			one(i, 0)
 			continue
 		}
 		helping.Go(func() {
 			defer h.busy.Add(-1)
-			one(i)
+			one(i, i+1)
 		})
 	}
 
@@ -67,6 +72,26 @@ func (h *Helpers) Run(ctx context.Context, n, limit int, do func(ctx context.Con
 		return *err
 	}
 	return nil
+}
+
+// Pool returns the helpers with which a run may select and list its series, or nil if it has a single worker.
+func (p *Params) Pool(ctx context.Context) tasks.Pool {
+	if p.Workers < 2 || p.Helpers == nil {
+		return nil
+	}
+	return &helperPool{ctx: ctx, helpers: p.Helpers, workers: p.Workers, cores: cmp.Or(p.Cores, p.Workers)}
+}
+
+type helperPool struct {
+	ctx            context.Context
+	helpers        *Helpers
+	workers, cores int
+}
+
+func (p *helperPool) Available() int { return min(p.workers, 1+p.helpers.Idle(p.cores)) }
+
+func (p *helperPool) Run(kind string, n int, do func(int) error) error {
+	return p.helpers.Run(p.ctx, kind, n, p.cores-1, func(_ context.Context, task int) error { return do(task) })
 }
 
 // runTask turns a panic into an error. As in promql, a bug in the evaluation must not crash the node.

@@ -25,7 +25,7 @@ func TestRunsShareHelpers(t *testing.T) {
 		release := make(chan struct{})
 		for r := range runs {
 			all.Go(func() {
-				_ = helpers.Run(t.Context(), cores, cores-1, func(_ context.Context, piece int) error {
+				_ = helpers.Run(t.Context(), "piece", cores, cores-1, func(_ context.Context, piece int) error {
 					started.Add(1)
 					<-release
 					done[r][piece]++
@@ -47,7 +47,7 @@ func TestRunsShareHelpers(t *testing.T) {
 func TestFirstErrorOfAPieceEndsTheRun(t *testing.T) {
 	var helpers Helpers
 	broken := errors.New("broken")
-	err := helpers.Run(t.Context(), 3, 2, func(ctx context.Context, piece int) error {
+	err := helpers.Run(t.Context(), "piece", 3, 2, func(ctx context.Context, piece int) error {
 		if piece == 1 {
 			return broken
 		}

@@ -156,6 +156,8 @@ func appendWithLabel(dst, ls series.Labels, name, value []byte) series.Labels {
 	return append(dst, ls[to:]...)
 }
 
+const minArenaBlock, maxArenaBlock = 256, 32 << 10
+
 // labelArena stores copies of labels in a few large allocations, and takes the memory for them.
 type labelArena struct {
 	take  func(bytes int64) error
@@ -163,9 +165,8 @@ type labelArena struct {
 }
 
 func (a *labelArena) clone(ls series.Labels) (series.Labels, error) {
-	const minBlock, maxBlock = 256, 32 << 10
 	if len(ls) > cap(a.block)-len(a.block) {
-		size := max(min(2*cap(a.block), maxBlock), minBlock, len(ls))
+		size := max(min(2*cap(a.block), maxArenaBlock), minArenaBlock, len(ls))
 		if err := a.take(int64(size)); err != nil {
 			return nil, err
 		}

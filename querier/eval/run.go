@@ -10,6 +10,7 @@ import (
 
 	"github.com/barograph-db/barograph/querier/partial"
 	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/tasks"
 )
 
 // Params of one run.
@@ -71,6 +72,7 @@ type run struct {
 	// These are set by open.
 	inputs
 	interrupted func() error // returns an error once the query has ended
+	pool        tasks.Pool   // may be nil
 	newCursor   func() cursor
 	annotate    func(to *annotations.Annotations) // adds those of the operator after the evaluation; may be nil
 	agg         partial.Aggregate
@@ -119,7 +121,7 @@ func (r *run) open(ctx context.Context) (err error) {
 		r.params.MaxSamples -= int(operand.Count())
 	}
 
-	r.agg, r.interrupted = agg, ctx.Err
+	r.agg, r.interrupted, r.pool = agg, ctx.Err, r.params.Pool(ctx)
 	r.arena = labelArena{take: r.params.Take}
 	r.relabeler = relabeler{relabels: x.relabels, take: r.params.Take, interrupted: r.interrupted}
 	r.grouping, r.groups = x.groupFilter(), newLabelSets(&r.arena, 0)
@@ -197,7 +199,7 @@ func (r *run) work(ctx context.Context) error {
 		return runTask(ctx, 0, one)
 	}
 	begin := time.Now()
-	err := cmp.Or(r.params.Helpers, &Helpers{}).Run(ctx, len(r.pieces), cmp.Or(r.params.Cores, r.params.Workers)-1, func(ctx context.Context, i int) error {
+	err := cmp.Or(r.params.Helpers, &Helpers{}).Run(ctx, "piece", len(r.pieces), cmp.Or(r.params.Cores, r.params.Workers)-1, func(ctx context.Context, i int) error {
 		defer func(begin time.Time) { r.overlap.Add(int64(time.Since(begin))) }(time.Now())
 		return one(ctx, i)
 	})

@@ -45,26 +45,11 @@ func (p planner) planTimestamp(n *parser.Call) *Expr {
 func (x *scan) open(r *run) (func() cursor, error) {
 	want := want{stale: x.function.current, histograms: x.takesHistograms(r)}
 	want.mint, want.maxt = x.times(r.params.Grid, r.params.Lookback)
-	if err := r.expect(chunk.Left(r.set)); err != nil {
+	if err := x.list(r, &want); err != nil {
 		return nil, err
 	}
-
-	lacksWindows := r.expr.mode.onlyDownsampled
-	for r.set.Next() {
-		s := r.set.At()
-		r.prefetched += prefetch(&s)
-		if err := r.params.Hold(s); err != nil {
-			return nil, err
-		}
-		if err := x.add(r, s, &want); err != nil {
-			return nil, err
-		}
-		lacksWindows = lacksWindows && !slices.ContainsFunc(s.Chunks, chunk.Chunk.Downsampled)
-	}
-	if err := r.set.Err(); err != nil {
-		return nil, err
-	}
-	if lacksWindows {
+	hasWindows := func(s input) bool { return slices.ContainsFunc(s.chunks, chunk.Chunk.Downsampled) }
+	if r.expr.mode.onlyDownsampled && !slices.ContainsFunc(r.list, hasWindows) {
 		return nil, ErrFallback
 	}
 

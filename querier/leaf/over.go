@@ -24,7 +24,7 @@ func Over(ctx context.Context, read Select, sel series.Selector, req Request) (_
 		}
 	}()
 	p := req.Params
-	p.Take = sel.Take
+	p.Take, sel.Workers = sel.Take, p.Pool(ctx)
 	part, err := req.Expr.Part(ctx, func(s eval.Selection) (chunk.SeriesSet, error) {
 		sel.Matchers, sel.Mint, sel.Maxt, sel.Days, sel.Counters = s.Matchers, s.Mint, s.Maxt, s.Days, s.Counters
 		sel.Latest = s.Latest

@@ -88,7 +88,7 @@ func (s *sharing) overShares(ctx context.Context, read Select, batch series.Sele
 
 	parts, began := make([]*eval.Part, len(shares)), time.Now()
 	var worked atomic.Int64
-	err := req.Params.Helpers.Run(ctx, len(shares), s.workers-1, func(ctx context.Context, i int) error {
+	err := req.Params.Helpers.Run(ctx, "share", len(shares), s.workers-1, func(ctx context.Context, i int) error {
 		sel, began := batch, time.Now()
 		sel.Shards = shares[i]
 		part, err := Over(ctx, read, sel, req)

@@ -5,9 +5,11 @@ import "unsafe"
 // arena allocates slices from larger slabs, and calls take before it allocates a slab. So a result of many series costs a
 // few allocations, all accounted for.
 type arena[T any] struct {
-	take  func(bytes int64) error // may be nil
-	free  []T
-	next  int // size of the next slab
+	take func(bytes int64) error // may be nil
+	free []T
+	next int // size of the next slab
+	// peers is the number of other arenas of the same result. Together they leave no more unused than one would.
+	peers int
 	total int // size of all slabs
 }
 
@@ -18,7 +20,7 @@ const (
 )
 
 // expect sets the size of the first slab.
-func (a *arena[T]) expect(n int) { a.next = min(max(n, minSlab), maxSlab) }
+func (a *arena[T]) expect(n int) { a.next = min(max(n, minSlab), maxSlab/(1+a.peers)) }
 
 // alloc returns an empty slice with room for n.
 func (a *arena[T]) alloc(n int) ([]T, error) {
@@ -32,7 +34,7 @@ func (a *arena[T]) alloc(n int) ([]T, error) {
 		}
 		a.free = make([]T, size)
 		a.total += size
-		a.next = min(a.total/4, maxSlab)
+		a.next = min(a.total/4, maxSlab/(1+a.peers))
 	}
 	s := a.free[:0:n]
 	a.free = a.free[n:]

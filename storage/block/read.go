@@ -83,6 +83,9 @@ func (s *selection) readChunks() error {
 		n      int
 		size   int
 	)
+	if s.team != nil {
+		data.peers, chunks.peers = s.team.size-1, s.team.size-1
+	}
 	data.expect(limit * int(s.header.ChunkBytes/s.header.Series+1) / 4) // The series may be constant, or the range short.
 	chunks.expect(limit)
 	for i, end := 0, 0; i < len(s.picks) && n < limit; i++ {

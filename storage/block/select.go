@@ -46,6 +46,8 @@ type selection struct {
 	header *header
 	// matching are the matching series of all days and shards. They are read-only.
 	matching *roaring.Bitmap
+	// team is set if this is one worker's share of the chunk rows.
+	team *team
 
 	// picks are the series still selected, by ordinal.
 	picks      []pick
@@ -60,7 +62,7 @@ func (s *selection) run() error {
 	if err := s.find(); err != nil || len(s.picks) == 0 || s.sel.SkipChunks {
 		return err
 	}
-	if err := s.readChunks(); err != nil {
+	if err := s.readAllChunks(); err != nil {
 		return err
 	}
 	s.closeGaps()

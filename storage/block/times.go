@@ -227,6 +227,9 @@ func (t *timesReader) column(n uint32) (*chunk.Times, error) {
 	}
 	if t.last.taken&(1<<i) == 0 {
 		t.last.taken |= 1 << i
+		if s.team != nil && !s.team.claim(n) {
+			return c, nil
+		}
 		return c, s.take(c.Size())
 	}
 	if !t.transient {

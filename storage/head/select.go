@@ -3,13 +3,15 @@ package head
 import (
 	"cmp"
 	"math"
-	"math/bits"
 	"slices"
 	"sync"
+
+	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/index"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/tasks"
 )
 
 // Select returns the matching series that have samples in the time range, sorted by series.Compare, with their chunks that
@@ -24,8 +26,53 @@ func (h *Head) Select(sel series.Selector) ([]chunk.Series, error) {
 	if err != nil {
 		return nil, err
 	}
-	g := h.newGather(sel)
-	g.generation, g.removals = generation, h.index.Removals()
+	removals := h.index.Removals()
+
+	workers := 1
+	if sel.Limit == 0 {
+		workers = tasks.Count(sel.Workers, int(ids.GetCardinality()), minSeriesToGather)
+	}
+	found := make([][]chunk.Series, workers)
+	err = tasks.Run(sel.Workers, "pages", workers, func(i int) error {
+		g := h.newGather(sel)
+		g.generation, g.removals = generation, removals
+		if i > 0 {
+			g.untaken = -arenaBytes // The unused end of its last arena must not make a query fail that one worker would answer.
+		}
+		err := g.collect(shareOf(ids, i, workers))
+		found[i] = g.found
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return sorted(sel.Workers, found)
+}
+
+// minSeriesToGather take about half a millisecond.
+const minSeriesToGather = 2048
+
+// shareOf returns one of n shares of some series. They consist of whole pages, so that no sheet is read twice.
+func shareOf(ids *roaring.Bitmap, i, n int) *roaring.Bitmap {
+	if n == 1 {
+		return ids
+	}
+	start := func(share int) uint64 {
+		id, err := ids.Select(uint32(ids.GetCardinality() * uint64(share) / uint64(n)))
+		if err != nil { // It is the end of the last share.
+			return uint64(ids.Maximum()) + 1
+		}
+		return uint64(id - id%pageSeries)
+	}
+	share := roaring.New()
+	share.AddRange(start(i), start(i+1))
+	share.And(ids)
+	return share
+}
+
+// collect adds the series with these indexes, up to the limit.
+func (g *gather) collect(ids *roaring.Bitmap) error {
+	h, sel := g.head, &g.sel
 	if sel.Limit == 0 {
 		const maxExpected = 4096 // Memory is only taken for series that turn out to have samples.
 		expected := ids.GetCardinality()
@@ -35,6 +82,7 @@ func (h *Head) Select(sel series.Selector) ([]chunk.Series, error) {
 		expected = min(expected, maxExpected)
 		g.found, g.ids = make([]chunk.Series, 0, expected), make([]uint32, 0, expected)
 	}
+
 	buf := make([]uint32, min(4*pageSeries, ids.GetCardinality()))
 	var ahead []uint32
 	for it := ids.ManyIterator(); ; {
@@ -51,7 +99,7 @@ func (h *Head) Select(sel series.Selector) ([]chunk.Series, error) {
 		}
 		if p := h.page(ahead[0]); p != nil {
 			if err := g.page(p, ahead[:n]); err != nil {
-				return nil, err
+				return err
 			}
 		}
 		if sel.Limit > 0 && len(g.found) >= sel.Limit {
@@ -60,10 +108,7 @@ func (h *Head) Select(sel series.Selector) ([]chunk.Series, error) {
 		}
 		ahead = ahead[n:]
 	}
-	if err := g.addLabels(); err != nil {
-		return nil, err
-	}
-	return sorted(g.found), nil
+	return g.addLabels()
 }
 
 // warm reads the cells of some series, so that the CPU fetches them together instead of one for each lock of a page.
@@ -108,33 +153,6 @@ func (g *gather) addLabels() error {
 		g.found = slices.DeleteFunc(g.found, func(s chunk.Series) bool { return s.Labels.Fingerprint() != s.Fingerprint })
 	}
 	return nil
-}
-
-// sorted sorts found by series.Compare. Fingerprints are evenly distributed, so their highest bits put each series into a
-// bucket of a few, which are then sorted.
-func sorted(found []chunk.Series) []chunk.Series {
-	const perBucket = 4
-	shift := 64 - bits.Len(uint(len(found)/perBucket))
-	from := make([]uint32, 1<<(64-shift)+1)
-	for _, s := range found {
-		from[s.Fingerprint>>shift+1]++
-	}
-	for i := range from[1:] {
-		from[i+1] += from[i]
-	}
-	next := slices.Clone(from)
-	out := make([]chunk.Series, len(found))
-	for _, s := range found {
-		at := &next[s.Fingerprint>>shift]
-		out[*at] = s
-		*at++
-	}
-	for i, n := range from[1:] {
-		slices.SortFunc(out[from[i]:n], func(a, b chunk.Series) int {
-			return series.Compare(a.Fingerprint, a.Labels, b.Fingerprint, b.Labels)
-		})
-	}
-	return out
 }
 
 // gather collects series.
@@ -219,7 +237,7 @@ func (g *gather) take(bytes int64) error {
 
 // takeArena calls Take for the growth of the arena.
 func (g *gather) takeArena() error {
-	if g.untaken == 0 || g.sel.Take == nil {
+	if g.untaken <= 0 || g.sel.Take == nil {
 		return nil
 	}
 	n := g.untaken

@@ -8,6 +8,8 @@ import (
 
 	"github.com/prometheus/prometheus/model/histogram"
 	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/barograph-db/barograph/storage/tasks"
 	"github.com/prometheus/prometheus/model/value"
 )
 
@@ -116,6 +118,8 @@ type Selector struct {
 	Bulk bool
 	// ReadAhead is set if selections of the following fingerprints will come next. It is not sent to other nodes.
 	ReadAhead *ReadAhead
+	// Workers share the work of a large selection. It may be nil, and is not sent to other nodes.
+	Workers tasks.Pool
 	// SkipChunks returns only labels.
 	SkipChunks bool
 	// Limit is the maximum number of series; 0 means no limit. Which series are returned is unspecified.

@@ -17,6 +17,8 @@ type Analysis struct {
 	// PreferWhole says that slices may change a number in an annotation, or the series that limitk picks. They are then
 	// only used for a query that would otherwise fail.
 	PreferWhole bool
+	// Joins says that it has group_left or group_right. One worker pairs all series of a slice then.
+	Joins bool
 }
 
 // Analyse returns false if the steps of an expression depend on the range of the query, or all read the same samples.
@@ -28,6 +30,9 @@ func Analyse(expr parser.Expr, key *cache.Key) (Analysis, bool) {
 		switch n := node.(type) {
 		case *parser.SubqueryExpr:
 			a.Overlap = a.Overlap || n.Range.Milliseconds() < key.Step
+		case *parser.BinaryExpr:
+			m := n.VectorMatching
+			a.Joins = a.Joins || m != nil && (m.Card == parser.CardManyToOne || m.Card == parser.CardOneToMany)
 		case *parser.AggregateExpr:
 			a.PreferWhole = a.PreferWhole || looksAtAllSteps(n)
 		}

@@ -26,6 +26,13 @@ func SizesWithin(queryBytes int64) Sizes {
 	return Sizes{Day: 24 * 3_600_000, Reaches: 4, Bytes: min(queryBytes/slicesPerQuery, maxBytes)}
 }
 
+// DividedAmong returns the sizes for work that only slices can divide among some workers.
+func (s Sizes) DividedAmong(workers int) Sizes {
+	const minBytes = 16 << 20
+	s.Bytes = max(s.Bytes/int64(workers), min(s.Bytes, minBytes))
+	return s
+}
+
 const (
 	// batchedDays is the length from which nodes evaluate any range in batches of series, if it has too many. A shorter slice could
 	// need more memory than a longer one, so it is the last resort.
