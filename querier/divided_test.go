@@ -65,7 +65,7 @@ func timeChurnGraph(ctx context.Context, t *testing.T, e *querier.Engine, expr s
 }
 
 func TestCoresShareAnAggregation(t *testing.T) {
-	for cores, shares := range map[int]int64{1: 1, 2: 2, 16: 8} {
+	for cores, shares := range map[int]int64{1: 1, 2: 1, 8: 2, 16: 4, 64: 8} {
 		bubble.Test(t, func(t *testing.T) {
 			store := &slowStore{churnStore: newChurnStore(t)}
 			e := openChurnEngine(t, store, querier.Options{MaxSeries: churnSeries})

@@ -12,6 +12,9 @@ func (e *Engine) SetSliceSizes(s slicing.Sizes) { e.sliceSizes = s }
 // SetCores sets the number of workers, whatever GOMAXPROCS is.
 func (e *Engine) SetCores(n int) { e.fixedCores = n }
 
+// DivideEagerly lets the workers share even the smallest selections.
+func (e *Engine) DivideEagerly() { e.helpers.Eager = true }
+
 // SetDefaultMaxSeries replaces the default of Options.MaxSeries.
 func (e *Engine) SetDefaultMaxSeries(n int) { e.opts.MaxSeries = n }
 

@@ -27,20 +27,21 @@ import (
 
 var workloadComparisons = map[string]func(*workloadDifferential){
 	"one node":    func(d *workloadDifferential) { d.compareOnNodes(1) },
+	"three nodes": func(d *workloadDifferential) { d.compareOnNodes(3) },
 	"six nodes":   func(d *workloadDifferential) { d.compareOnNodes(6) },
 	"downsampled": (*workloadDifferential).compareDownsampled,
 	"regions":     (*workloadDifferential).compareAcrossRegions,
 }
 
 // TestWorkloadDifferential compares queries in the shapes of real ones with Prometheus' engine over a plain list of all
-// samples. One node and six have real storage, with late samples and a deletion.
+// samples. One, three and six nodes have real storage, with late samples and a deletion.
 func TestWorkloadDifferential(t *testing.T) {
 	testenv.Slow(t)
 	testenv.NoRace(t)
 	for name, compare := range workloadComparisons {
 		t.Run(name, func(t *testing.T) {
 			queries, computed, left := 0, 0, 0
-			for seed := range dataSets(t, *differentialTime/4, func() { require.Greater(t, computed, 2*left) }) {
+			for seed := range dataSets(t, *differentialTime/5, func() { require.Greater(t, computed, 2*left) }) {
 				t.Run(fmt.Sprint(seed), func(t *testing.T) {
 					d := newWorkloadDifferential(t, seed)
 					compare(d)
@@ -166,6 +167,10 @@ func (d *workloadDifferential) compareOnNodes(nodes int) {
 			from := int64(node) * workloadMillis / int64(nodes)
 			c.AddGap(node, from, from+workloadInterval)
 		}
+	}
+
+	for _, e := range d.columns {
+		e.DivideEagerly()
 	}
 
 	d.fill(dbs, holds)

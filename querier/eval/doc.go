@@ -24,7 +24,7 @@
 //
 // The caller walks the tree, since it decides where each node runs. It evaluates a scan with Expr.Run, and any other
 // node with Expr.Over, from the results of Expr.Operands. A run (run.go) first lists the labels of all series, and finds
-// their groups and duplicates. Then it divides the series between all cores, those of a group together, so that few
+// their groups (listing.go) and duplicates. Then it divides the series between all cores, those of a group together, so that few
 // groups have to be merged (worker.go). Each chunk is decoded once, into columns that the next series reuses. A series
 // is evaluated and stored only at the steps at which it lives (spans.go).
 //

@@ -13,7 +13,12 @@ import (
 
 // Helpers are the extra goroutines for the slices, batches and pieces of all queries of a node, so that these don't each start one for
 // every core. Nobody waits for a helper: the caller evaluates whatever no helper takes. The zero value is ready for use.
-type Helpers struct{ busy atomic.Int64 }
+type Helpers struct {
+	// Eager divides even the smallest selections, for tests.
+	Eager bool
+
+	busy atomic.Int64
+}
 
 // take reserves a helper, unless so many are busy.
 func (h *Helpers) take(limit int) bool {
@@ -88,7 +93,12 @@ type helperPool struct {
 	workers, cores int
 }
 
-func (p *helperPool) Available() int { return min(p.workers, 1+p.helpers.Idle(p.cores)) }
+func (p *helperPool) Count(items, minItems int) int {
+	if p.helpers.Eager {
+		minItems = 1
+	}
+	return max(1, min(items/minItems, p.workers, 1+p.helpers.Idle(p.cores)))
+}
 
 func (p *helperPool) Run(kind string, n int, do func(int) error) error {
 	return p.helpers.Run(p.ctx, kind, n, p.cores-1, func(_ context.Context, task int) error { return do(task) })

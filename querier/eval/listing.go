@@ -11,8 +11,8 @@ import (
 // Listing a series takes as long as evaluating a rule for it, mostly for cache misses. So each idle worker lists a range of a large
 // selection, with groups of its own. These are then renumbered in order, which gives the same inputs as a single worker would.
 
-// minSeriesToList take about a quarter of a millisecond. Tests lower it.
-var minSeriesToList = 2048
+// minSeriesToList take about a quarter of a millisecond.
+const minSeriesToList = 2048
 
 // list adds all selected series to the run.
 func (x *scan) list(r *run, want *want) error {

@@ -19,11 +19,13 @@ const (
 	maxShareBits = 3
 	// minShareBytes is the least estimated size of a share, each of which visits every part.
 	minShareBytes = 2 << 20
+	// workersPerShare read its parts and evaluate its series together. A share for each worker would cost a third more CPU time.
+	workersPerShare = 4
 )
 
 var errUnshared = errors.New("the batch has to be evaluated again, in one share")
 
-// sharing divides the batches of a request among the idle workers. Each of them selects, groups and evaluates a range of
+// sharing divides the batches of a request among groups of idle workers. Each group selects and evaluates a range of
 // fingerprints. Together they hold the series of one batch, so more cores need hardly more memory.
 type sharing struct {
 	req     Request
@@ -39,7 +41,7 @@ type sharing struct {
 
 func newSharing(req Request, workers int, size Size) *sharing {
 	s := &sharing{req: req, workers: workers, size: size}
-	if workers < 2 || size.Shares < 2 {
+	if workers < 2*workersPerShare || size.Shares < 2 {
 		return s
 	}
 	s.req.Params.Hold = func(one chunk.Series) error {
@@ -112,8 +114,8 @@ func (s *sharing) overShares(ctx context.Context, read Select, batch series.Sele
 
 // divide returns the shares of a batch in ascending order, or fewer than two if it is not worth dividing now.
 func (s *sharing) divide(batch *series.ShardSet) (shares []*series.ShardSet) {
-	workers := 1 + s.req.Params.Helpers.Idle(s.workers)
-	if workers < 2 || s.size.Shares < 2 {
+	count := (1 + s.req.Params.Helpers.Idle(s.workers)) / workersPerShare
+	if count < 2 || s.size.Shares < 2 {
 		return nil
 	}
 
@@ -124,7 +126,7 @@ func (s *sharing) divide(batch *series.ShardSet) (shares []*series.ShardSet) {
 		batch.Add(0)
 	}
 	ranges := slices.Collect(batch.Overlapping(rangeBits).All())
-	for some := range slices.Chunk(ranges, (len(ranges)+workers-1)/workers) {
+	for some := range slices.Chunk(ranges, (len(ranges)+count-1)/count) {
 		share := &series.ShardSet{Bits: rangeBits}
 		for _, r := range some {
 			share.Add(r)

@@ -8,18 +8,18 @@ import (
 
 // Pool runs tasks concurrently, as far as it has idle workers.
 type Pool interface {
-	// Available returns how many tasks could run at once now. That includes one for the caller.
-	Available() int
+	// Count returns into how many tasks of at least minItems some items should be divided now. It is at least 1.
+	Count(items, minItems int) int
 	// Run calls do for the tasks 0 to n-1, and returns the first error once all calls have returned.
 	Run(kind string, n int, do func(task int) error) error
 }
 
-// Count returns into how many tasks of at least minItems some items should be divided. pool may be nil.
+// Count is pool.Count for a pool that may be nil.
 func Count(pool Pool, items, minItems int) int {
-	if pool == nil || items < 2*minItems {
+	if pool == nil {
 		return 1
 	}
-	return min(items/minItems, pool.Available())
+	return pool.Count(items, minItems)
 }
 
 // Run is pool.Run for a result of Count. A single task needs no pool.

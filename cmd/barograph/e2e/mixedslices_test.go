@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"net/url"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -15,8 +16,8 @@ import (
 )
 
 var (
-	slicesTime = flag.Duration("slices.time", 0, "how long TestSlicesBesideRelease050 goes on comparing random queries")
-	slicesSeed = flag.Uint64("slices.seed", 1, "seed of its pods and queries; 0 picks one")
+	slicesTime = flag.Duration("slices.time", 0, "how long TestSlicesBesideRelease050 and TestSpreadingBesideRelease060 go on comparing random queries")
+	slicesSeed = flag.Uint64("slices.seed", 1, "seed of their pods and queries; 0 picks one")
 )
 
 // slicedQueries only add up integers, so that the order of series does not matter. RANGE stands for a random duration.
@@ -37,12 +38,7 @@ const churnedDays = 75 // enough for a merged month
 func TestSlicesBesideRelease050(t *testing.T) {
 	previous := release05.build(t)
 	beside(t)
-	seed := *slicesSeed
-	if seed == 0 {
-		seed = rand.Uint64()
-	}
-	t.Logf("seed: %d", seed)
-	rng := rand.New(rand.NewPCG(seed, 1))
+	rng := slicesRandom(t)
 
 	r := planRegion(t, 2, "--cluster.region=eu", "--cluster.replication-factor=1", "--cluster.shards=16", longBackupRetention())
 	r.program = previous
@@ -63,12 +59,7 @@ func TestSlicesBesideRelease050(t *testing.T) {
 
 	queries := 0
 	for begin := time.Now(); queries < len(slicedQueries) || time.Since(begin) < *slicesTime; queries++ {
-		expr := strings.ReplaceAll(slicedQueries[queries%len(slicedQueries)], "RANGE", []string{"7h", "12h1m", "1d", "2d"}[rng.IntN(4)])
-		step := []time.Duration{3 * time.Hour, 12 * time.Hour, day, 317 * time.Minute}[rng.IntN(4)]
-		start := today.Add(-churnedDays*day + time.Duration(rng.IntN(10))*step)
-		path := fmt.Sprintf("/api/v1/query_range?start=%d&end=%d&step=%g&lookback_delta=4h&query=%s",
-			start.Unix(), today.Unix(), step.Seconds(), url.QueryEscape(expr))
-
+		path := randomLongGraph(rng, slicedQueries[queries%len(slicedQueries)], today)
 		want := sortedAnswer(t, old.web, path)
 		require.Equal(t, want, sortedAnswer(t, upgraded.web, path), path)
 		require.Equal(t, want, sortedAnswer(t, us.nodes[0].web, path+"&region=all"), "from another region: %s", path)
@@ -78,6 +69,61 @@ func TestSlicesBesideRelease050(t *testing.T) {
 	local, global := r.metric(upgraded, computed), us.metric(us.nodes[0], computed)
 	t.Logf("%d queries in %g slices, and in %g from another region", queries, local, global)
 	require.Greater(t, min(local, global), float64(queries))
+}
+
+// TestSpreadingBesideRelease060 compares aggregations that are spread over replicas of both releases with the answers of 0.6.0. At
+// the end, one replica hangs.
+func TestSpreadingBesideRelease060(t *testing.T) {
+	previous := release06.build(t)
+	beside(t)
+	rng, today := slicesRandom(t), time.Now().Truncate(day)
+
+	r := planRegion(t, 3, "--cluster.shards=16", longBackupRetention())
+	r.program = previous
+	r.start()
+	old, upgraded, other := r.nodes[0], r.nodes[1], r.nodes[2]
+	r.importText(old, churningPods(rng, today))
+	r.downsample()
+
+	r.configure("barograph: {query: {max_query_bytes: 2MiB}}") // So little memory makes these queries large.
+	for _, n := range r.nodes[1:] {
+		r.restartWith(n, binary)
+		eventually(t, time.Minute, "all nodes have caught up", r.complete)
+	}
+
+	compareAll := func() {
+		for _, expr := range slicedQueries {
+			path := randomLongGraph(rng, expr, today)
+			require.Equal(t, sortedAnswer(t, old.web, path), sortedAnswer(t, upgraded.web, path), path)
+		}
+	}
+	compareAll()
+	for begin := time.Now(); time.Since(begin) < *slicesTime; {
+		compareAll()
+	}
+	require.Positive(t, r.metric(upgraded, "barograph_querier_received_partial_bytes_total"), "other replicas have sent partial results")
+
+	require.NoError(t, other.cmd.Process.Signal(syscall.SIGSTOP))
+	defer func() { require.NoError(t, other.cmd.Process.Signal(syscall.SIGCONT)) }()
+	compareAll()
+}
+
+func slicesRandom(t *testing.T) *rand.Rand {
+	seed := *slicesSeed
+	if seed == 0 {
+		seed = rand.Uint64()
+	}
+	t.Logf("seed: %d", seed)
+	return rand.New(rand.NewPCG(seed, 1))
+}
+
+// randomLongGraph returns the path of a request for one of slicedQueries.
+func randomLongGraph(rng *rand.Rand, expr string, today time.Time) string {
+	expr = strings.ReplaceAll(expr, "RANGE", []string{"7h", "12h1m", "1d", "2d"}[rng.IntN(4)])
+	step := []time.Duration{3 * time.Hour, 12 * time.Hour, day, 317 * time.Minute}[rng.IntN(4)]
+	start := today.Add(-churnedDays*day + time.Duration(rng.IntN(10))*step)
+	return fmt.Sprintf("/api/v1/query_range?start=%d&end=%d&step=%g&lookback_delta=4h&query=%s",
+		start.Unix(), today.Unix(), step.Seconds(), url.QueryEscape(expr))
 }
 
 // churningPods returns churnedDays of samples in the text format. Pods are replaced about daily, at any time of day. Those of the first
