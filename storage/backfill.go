@@ -364,7 +364,7 @@ func (b *backfill) addDue(p period, s chunk.Series, own []chunk.Chunk, ignored *
 	}
 
 	tier, _ := tierOf(p.width)
-	return b.out.addTo(keys.Part{Tier: tier, Start: p.start}, s, downsampleTo(p.width, ignored))
+	return b.out.addTo(keys.Part{Tier: tier, Start: p.start}, s, b.db.downsampleTo(p.width, ignored))
 }
 
 // interleaved reports whether raw samples of both lists may lie among each other in a window. Downsampling them apart would then

@@ -201,8 +201,11 @@ func (db *DB) ingestBuilt(ctx context.Context, built builtParts) error {
 	if err := db.storeRoom(); err != nil {
 		return err
 	}
-	if slices.ContainsFunc(built.parts, func(p *part) bool { return p.Meta().BandBits > 0 }) {
-		// Release 0.6.0 would take their headers for corrupt ones.
+	// Release 0.6.0 would take the header of a part with bands for a corrupt one, and misread widened histograms.
+	isNew := func(p *part) bool {
+		return p.Meta().BandBits > 0 || p.Meta().Part.Tier != keys.Raw && db.mayWidenHistograms()
+	}
+	if slices.ContainsFunc(built.parts, isNew) {
 		if err := db.mark(withBands); err != nil {
 			return err
 		}

@@ -23,8 +23,19 @@ func TestCorruptHeaderOfAMonthIsReportedForAllItsDays(t *testing.T) {
 	require.NoError(t, db.store.Set(header, []byte{255, 255, 255}, pebble.Sync))
 	db.stop()
 
-	run(t, fs, opts)
+	db = run(t, fs, opts)
 	require.Equal(t, []series.Span{series.MonthOf(midnight)}, reported)
+	require.Len(t, db.LostParts(), 1)
+	require.Equal(t, series.MonthOf(midnight), db.LostParts()[0].Span)
+
+	require.NoError(t, db.AcknowledgeLostParts())
+	db.stop()
+	db = run(t, fs, opts)
+	require.Empty(t, db.LostParts())
+	require.Len(t, reported, 2, "the part stays")
+
+	db.backfill(t, encoded(t, named("lasting"), floats(midnight, december, 60_000), 0))
+	require.NotEqual(t, header, keys.AppendHeader(nil, db.parts.snapshot()[0].Meta().Part), "a restore gets keys of its own")
 }
 
 func TestCorruptDailyWindowsAreRebuilt(t *testing.T) {

@@ -89,8 +89,8 @@ type DB struct {
 	spillFailed atomic.Int64
 	// keptFrom is the time before which retention has dropped parts.
 	keptFrom atomic.Int64
-	// flushingFrom is the oldest time in the head at the start of a flush, until one succeeds. Otherwise it is nil.
-	flushingFrom atomic.Pointer[int64]
+	// lostParts does not change after Open.
+	lostParts []LostPart
 	// mixedWidths says that any part may have downsampled histograms of any width: the format has withWidths.
 	mixedWidths atomic.Bool
 	// markedStarts says that the format has withStarts.

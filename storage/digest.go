@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/prometheus/prometheus/tsdb/chunkenc"
@@ -36,7 +37,7 @@ func (db *DB) Digests(ctx context.Context, q DigestQuery) ([]series.Digest, erro
 	if q.Shards == nil || q.Slot <= 0 || q.Maxt-q.Mint < 0 && q.Mint <= q.Maxt {
 		return nil, errors.New("a digest query needs shards, a slot and a time range")
 	}
-	d := digesting{query: q, slots: q.Slots()}
+	d := digesting{query: q, slots: q.Slots(), widens: db.mayWidenHistograms()}
 	place := 0
 	d.place = make([]int32, 1<<q.Shards.Bits)
 	for n := range d.place {
@@ -59,6 +60,7 @@ const digestBytes = 32 << 20
 type digesting struct {
 	query    DigestQuery
 	slots    int
+	widens   bool
 	place    []int32 // index of each shard in the set
 	digests  []series.Digest
 	digester series.Digester
@@ -89,7 +91,12 @@ func (d *digesting) read(ctx context.Context, db *DB) error {
 }
 
 // series adds the samples of a series to the digests of its shard.
-func (d *digesting) series(slots []series.Digest, s chunk.Series) error {
+func (d *digesting) series(slots []series.Digest, s chunk.Series) (err error) {
+	if d.widens {
+		if s.Chunks, err = widened(s.Chunks); err != nil {
+			return err
+		}
+	}
 	if slices.ContainsFunc(s.Chunks, func(c chunk.Chunk) bool { return c.Enc == chunk.Windows }) {
 		return d.folded(slots, s)
 	}
@@ -98,13 +105,32 @@ func (d *digesting) series(slots []series.Digest, s chunk.Series) error {
 	}
 	d.times, d.values = d.times[:0], d.values[:0]
 	for _, c := range s.Chunks {
-		var err error
 		if d.times, d.values, err = chunk.Decode(d.times, d.values, c); err != nil {
 			return err
 		}
 	}
 	d.columns(slots, s.Fingerprint)
 	return nil
+}
+
+// widened thins histograms to the width of their tier. Release 0.6.0 kept those of 5 minutes in the wider tiers, which repair does
+// not copy to a replica that has dropped them.
+func widened(chunks []chunk.Chunk) (out []chunk.Chunk, _ error) {
+	if !slices.ContainsFunc(chunks, chunk.Chunk.Sampled) {
+		return chunks, nil
+	}
+	byWidth := map[int64][]chunk.Chunk{}
+	for _, c := range chunks {
+		byWidth[c.Resolution()] = append(byWidth[c.Resolution()], c)
+	}
+	for _, width := range slices.Sorted(maps.Keys(byWidth)) {
+		some, err := chunk.WidenHistograms(byWidth[width], width)
+		if err != nil {
+			return nil, err
+		}
+		out = chunk.JoinSorted(out, some)
+	}
+	return out, nil
 }
 
 // columns adds what is in d.times and d.values.

@@ -195,6 +195,10 @@ func (db *DB) Folding(now time.Time) series.Span {
 // mayDownsample reports whether windows may be written.
 func (db *DB) mayDownsample() bool { return db.opts.MayFold == nil || db.opts.MayFold() }
 
+// mayWidenHistograms reports whether thinned histograms may be thinned again, for a wider tier and for windows of a day. Release
+// 0.6.0 would compute wrong rates from the latter.
+func (db *DB) mayWidenHistograms() bool { return db.opts.MayUseBands == nil || db.opts.MayUseBands() }
+
 // downsamplePolicy returns what may be downsampled now. If the parts take too much space that is any sealed day.
 func (db *DB) downsamplePolicy(parts []retained, now int64) downsamplePolicy {
 	f := db.trustingPolicy(parts, now)
@@ -340,7 +344,7 @@ func (db *DB) downsample(ctx context.Context, job downsampleJob) error {
 	changed := series.Span{Mint: job.start, Maxt: job.end - 1}
 	for _, p := range old {
 		m := p.Meta()
-		info.BytesIn += m.Bytes
+		info.BytesIn += p.bytes()
 		if widths[m.Part.Tier] != job.width { // The part of a whole month begins on its first day.
 			changed.Maxt = max(changed.Maxt, m.MaxT)
 		}
@@ -367,7 +371,7 @@ func (db *DB) downsample(ctx context.Context, job downsampleJob) error {
 	if err == nil {
 		folded, err = db.rewrite(ctx, rewriteJob{
 			inputs: old, as: keys.Part{Tier: tier, Start: job.start}, spare: storeMargin,
-			finish: downsampleTo(job.width, &info.Ignored), changed: rewritten,
+			finish: db.downsampleTo(job.width, &info.Ignored), changed: rewritten,
 		})
 	}
 	if err != nil {
@@ -378,7 +382,7 @@ func (db *DB) downsample(ctx context.Context, job downsampleJob) error {
 	info.Parts, info.Duration = len(old), time.Since(begin)
 	if folded != nil {
 		m := folded.Meta()
-		info.Series, info.Samples, info.BytesOut = m.Series, m.Samples, m.Bytes
+		info.Series, info.Samples, info.BytesOut = m.Series, m.Samples, folded.bytes()
 	}
 	db.changes.Add(rewritten...)
 	db.metrics.folded(info)
@@ -389,7 +393,8 @@ func (db *DB) downsample(ctx context.Context, job downsampleJob) error {
 }
 
 // downsampleTo is condense for windows of a width. It adds the number of samples that it leaves out to ignored.
-func downsampleTo(width int64, ignored *int64) finisher {
+func (db *DB) downsampleTo(width int64, ignored *int64) finisher {
+	widens := db.mayWidenHistograms()
 	return func(s chunk.Series) (out, days []chunk.Chunk, err error) {
 		chunks, err := chunk.Compact(make([]chunk.Chunk, 0, len(s.Chunks)), s.Chunks)
 		if err == nil && s.Labels.IsDelta() {
@@ -406,6 +411,14 @@ func downsampleTo(width int64, ignored *int64) finisher {
 			return nil, nil, err
 		}
 		atomic.AddInt64(ignored, n)
+		if widens {
+			if out, err = chunk.WidenHistograms(out, width); err != nil {
+				return nil, nil, err
+			}
+			if days, err = chunk.WidenHistograms(days, dayMillis); err != nil {
+				return nil, nil, err
+			}
+		}
 		if s.Labels.IsDelta() {
 			chunk.DropWindowStarts(out)
 			chunk.DropWindowStarts(days)

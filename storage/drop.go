@@ -163,13 +163,13 @@ func (db *DB) reclaimPart(ctx context.Context, p *part, settled bool) (info Drop
 	if err := db.rewriteRoom([]*part{p}, storeMargin); err != nil && !empty {
 		return info, err
 	}
-	before := p.Meta().Bytes
+	before := p.bytes()
 	successor, err := db.rewrite(ctx, cleanupOf(p))
 	if err != nil {
 		return info, err
 	}
 	if successor != nil {
-		info.Written = successor.Meta().Bytes
+		info.Written = successor.bytes()
 	}
 	info.Freed += before - info.Written
 	return info, db.dropInputs(ctx)

@@ -149,8 +149,6 @@ func (db *DB) flushOnce(ctx context.Context, before int64) (err error) {
 		db.head.DrawLine(before)
 		db.maintenance.line = line{before: before, segment: segment}
 	}
-	oldest := db.head.OldestSample()
-	db.flushingFrom.Store(&oldest)
 	f := db.head.StartFlush(before)
 	defer func() {
 		if err != nil {
@@ -167,7 +165,6 @@ func (db *DB) flushOnce(ctx context.Context, before int64) (err error) {
 	}
 	db.parts.add(parts...)
 	f.Done()
-	db.flushingFrom.Store(nil)
 	if before != maxTime {
 		db.maintenance.flushedBefore = max(db.maintenance.flushedBefore, before)
 	}

@@ -21,7 +21,7 @@ const (
 	withStarts      = 8  // packed start timestamps, series of deltas, or retention by selector
 	withChanges     = 16 // the change log in the WAL
 	withCorrections = 32 // tombstones with corrections
-	withBands       = 64 // parts whose bands have several shards
+	withBands       = 64 // parts whose bands have several shards, or whose histograms were thinned twice
 	newestFormat    = formatVersion + withWindows + withDeltas + withWidths + withStarts + withChanges + withCorrections + withBands
 )
 

@@ -89,7 +89,7 @@ func (l mergeLoad) chunks(tb testing.TB, r *rand.Rand, start int64) (alternative
 		chunks := []chunk.Chunk{c}
 		if l.tier != keys.Raw {
 			var err error
-			chunks, _, err = downsampleTo(windowWidth, new(int64))(chunk.Series{Chunks: chunks})
+			chunks, _, err = new(DB).downsampleTo(windowWidth, new(int64))(chunk.Series{Chunks: chunks})
 			require.NoError(tb, err)
 		}
 		alternatives = append(alternatives, chunks)

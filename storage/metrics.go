@@ -175,7 +175,7 @@ func (m *metrics) observe(db *DB) {
 	}, func() float64 {
 		total := int64(0)
 		for _, p := range db.parts.snapshot() {
-			total += p.Meta().Bytes
+			total += p.bytes()
 		}
 		return float64(total)
 	})

@@ -42,7 +42,7 @@ func (l monthLoad) shape(tb testing.TB, kind, firstDay, days int) (windows, dail
 	if l.shortLived {
 		length = hour
 	}
-	finish := downsampleTo(windowWidth, new(int64))
+	finish := new(DB).downsampleTo(windowWidth, new(int64))
 
 	var all []chunk.Chunk
 	value := 1e8

@@ -45,7 +45,7 @@ type Options struct {
 	// up to 0.5 do not know; nil always allows it.
 	MaySummarize func() bool
 	// MayUseBands reports whether new parts may keep the series of a metric together across shards, which releases up to 0.6 can't
-	// read; nil always allows it.
+	// read; nil always allows it. It also allows thinning downsampled histograms further.
 	MayUseBands func() bool
 	// DurableChanges reports whether the WAL should keep what Writes and History report, which releases up to 0.4 can't read.
 	// Once it does, it goes on doing so. nil never asks for it.

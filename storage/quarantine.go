@@ -46,6 +46,10 @@ func (db *DB) unreadable(err error) {
 		if bad.Part.Tier != keys.Raw && start == monthOf(start) {
 			m.MaxT = monthEnd(start) - 1
 		}
+		if bad.Part.Tier != keys.D1 { // Windows of a day only repeat another part.
+			db.lostParts = append(db.lostParts, db.newLostPart(m))
+		}
+		db.maintenance.nextSeq = max(db.maintenance.nextSeq, bad.Part.Seq+1) // A restore of its day must not reuse its keys.
 		db.quarantinePart(db.newPart(m))
 		db.damaged(m, err)
 	}

@@ -100,11 +100,8 @@ func (db *DB) allowed(parts []retained, expired []int) []int {
 
 // OldestRetained returns the time of the oldest sample that retention may drop some day, or math.MaxInt64 if there is none.
 func (db *DB) OldestRetained() int64 {
-	// Samples pass from the head through a flush into parts, so looking in that order misses none.
+	// Samples pass from the head into parts, so looking in that order misses none.
 	oldest := db.head.OldestSample()
-	if flushing := db.flushingFrom.Load(); flushing != nil {
-		oldest = min(oldest, *flushing)
-	}
 
 	before := db.expiry(db.opts.Clock.Now())
 	for _, p := range db.parts.snapshot() {

@@ -30,11 +30,11 @@ func cleanupOf(p *part) rewriteJob {
 	return rewriteJob{inputs: []*part{p}, as: p.Meta().Part, spare: storeMargin}
 }
 
-func finisherOf(tier keys.Tier) finisher {
+func (db *DB) finisherOf(tier keys.Tier) finisher {
 	if tier == keys.Raw {
 		return condense
 	}
-	return downsampleTo(widths[tier], new(int64))
+	return db.downsampleTo(widths[tier], new(int64))
 }
 
 // rewrite replaces parts by one with the same samples, without deleted ones and duplicates. It returns nil if no sample is left.

@@ -76,7 +76,8 @@ func (db *DB) selectSeries(ctx context.Context, sel series.Selector, withHead bo
 
 // selectParts returns a run for each part in the time range.
 func (db *DB) selectParts(ctx context.Context, sel series.Selector, stones []*tombstone, policies *policies) ([][]chunk.Series, error) {
-	parts, oldest := db.parts.overlapping(sel.Mint, sel.Maxt), db.head.OldestSample()
+	oldest := db.head.OldestSample() // What the head drops after this is in the parts below.
+	parts := db.parts.overlapping(sel.Mint, sel.Maxt)
 	if len(parts) == 0 {
 		return nil, nil
 	}

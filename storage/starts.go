@@ -69,7 +69,7 @@ func (db *DB) packPart(ctx context.Context, p *part) (*part, error) {
 	}
 	times := chunk.Interval{MinT: meta.MinT, MaxT: meta.MaxT}.Widen(widths[meta.Part.Tier])
 	changed := series.Span{Mint: times.MinT, Maxt: times.MaxT}
-	finish := finisherOf(meta.Part.Tier)
+	finish := db.finisherOf(meta.Part.Tier)
 	pack := func(s chunk.Series) (_, _ []chunk.Chunk, err error) {
 		if s.Chunks, err = chunk.PackStarts(s.Chunks); err != nil {
 			return nil, nil, err

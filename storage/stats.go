@@ -28,7 +28,7 @@ func (db *DB) Stats(limit int) Stats {
 	for _, p := range db.parts.snapshot() {
 		m := p.Meta()
 		s.Parts = append(s.Parts, PartStats{
-			Name: m.Part.String(), MinT: m.MinT, MaxT: m.MaxT, Series: m.Series, Samples: m.Samples, Bytes: m.Bytes,
+			Name: m.Part.String(), MinT: m.MinT, MaxT: m.MaxT, Series: m.Series, Samples: m.Samples, Bytes: p.bytes(),
 		})
 	}
 	return s
@@ -39,7 +39,7 @@ func (db *DB) DataBytes() int64 {
 	const sampleBytes = 1 // A typical size in a chunk.
 	bytes := db.head.Stats().Samples * sampleBytes
 	for _, p := range db.parts.snapshot() {
-		bytes += p.Meta().Bytes
+		bytes += p.bytes()
 	}
 	return bytes
 }

@@ -175,8 +175,8 @@ func (s *survey) knowsOfSamplesBefore(t int64) bool {
 	return false
 }
 
-// keptOnlyBy returns the shards in which a node has samples that the other replicas have dropped, and the end of those.
-func (s *survey) keptOnlyBy(id placement.NodeID) (only cut) {
+// keptOnlyBy returns the shards in which a node has more than some time that the other replicas have dropped, and the end of that.
+func (s *survey) keptOnlyBy(id placement.NodeID, moreThan time.Duration) (only cut) {
 	own := s.announced[id]
 	if own == nil { // It may have anything within the retention.
 		own = &announcement{record{Before: none}, s.retained}
@@ -195,7 +195,8 @@ func (s *survey) keptOnlyBy(id placement.NodeID) (only cut) {
 				others = min(others, a.horizon(shard))
 			}
 		}
-		if holds && len(complete) > 1 && others > max(own.Oldest, own.horizon(shard), s.retained) {
+		from := max(own.Oldest, own.horizon(shard), s.retained)
+		if holds && len(complete) > 1 && others > from && others-moreThan.Milliseconds() > from {
 			only = cut{Shards: only.Shards.union(bitmapOf(shard)), Before: max(only.Before, others)}
 		}
 	}

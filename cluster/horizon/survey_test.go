@@ -100,3 +100,13 @@ func FuzzAnnouncement(f *testing.F) {
 		}
 	})
 }
+
+func TestRemovingTheLastCopyUnderASizeLimit(t *testing.T) {
+	for oldestDay, isLoss := range map[int64]bool{20: false, 19: false, 18: true} {
+		s := newSurvey(t, &announcement{record{Before: days(oldestDay)}, days(oldestDay)}, false)
+		tracker := &Tracker{opts: Options{SizeLimited: true}}
+		tracker.mu.last = s
+		tracker.Removed(other, s.placement, 7)
+		require.Equal(t, isLoss, tracker.mu.record.Loss.Before == days(20), "the removed node began on day %d", oldestDay)
+	}
+}

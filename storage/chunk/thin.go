@@ -20,6 +20,56 @@ func thin(dst, chunks []Chunk, width int64) ([]Chunk, error) {
 	if len(chunks) == 0 || !AnyOverlap(chunks) && !slices.ContainsFunc(chunks, func(c Chunk) bool { return c.Enc != Thinned }) {
 		return append(dst, chunks...), nil
 	}
+	return thinAgain(dst, chunks, width)
+}
+
+// Sampled reports whether c has some of a series' histograms, as opposed to all of them or their sums.
+func (c Chunk) Sampled() bool { return c.Enc == Thinned && !c.Summed() }
+
+// WidenHistograms thins Sampled chunks further, to windows of a width, which Downsample does not. It leaves those of wider windows
+// alone, and does not set WindowMinutes. Chunks must be sorted by MinT.
+func WidenHistograms(chunks []Chunk, width int64) (out []Chunk, err error) {
+	isNarrow := func(c Chunk) bool { return c.Sampled() && c.Resolution() <= width }
+	if width <= narrowest || !slices.ContainsFunc(chunks, isNarrow) {
+		return chunks, nil
+	}
+
+	out = slices.DeleteFunc(slices.Clone(chunks), isNarrow)
+	var narrow []Chunk
+	for i, c := range chunks {
+		if isNarrow(c) {
+			narrow = append(narrow, c)
+		}
+
+		// A new chunk must not span other histograms.
+		isOther := !isNarrow(c) && !c.Enc.Float()
+		if len(narrow) > 0 && (isOther || i == len(chunks)-1) {
+			if out, err = appendWidened(out, narrow, width); err != nil {
+				return nil, err
+			}
+			narrow = narrow[:0]
+		}
+	}
+	slices.SortStableFunc(out, byMinT)
+	return out, nil
+}
+
+// appendWidened decodes the histograms only if a window has more than two.
+func appendWidened(dst, chunks []Chunk, width int64) ([]Chunk, error) {
+	times, err := sortedTimes(chunks)
+	if err != nil {
+		return dst, err
+	}
+	for i := 2; i < len(times); i++ {
+		if times[i] <= WindowEnd(times[i-2], width) {
+			return thinAgain(dst, chunks, width)
+		}
+	}
+	return append(dst, chunks...), nil
+}
+
+// thinAgain is thin, even for chunks that are all Thinned already.
+func thinAgain(dst, chunks []Chunk, width int64) ([]Chunk, error) {
 	var b Builder
 	var before series.Sample // the last histogram; holds: it was not appended yet
 	holds, end := false, int64(math.MinInt64)

@@ -83,6 +83,8 @@ func (b *batch) countSamples(mint, samples, bytes int64) {
 	f.bytes += bytes
 	if samples > 0 {
 		f.minT = min(f.minT, mint)
+	} else if b.aside {
+		f.flushedMinT = min(f.flushedMinT, mint)
 	}
 }
 
@@ -182,6 +184,7 @@ func (f *Flush) end(each func(*batch, *page) []*spillFile) {
 	b := h.newBatch(&frame.Frame{})
 	h.eachPage(func(p *page) []*spillFile { return each(b, p) })
 	b.finish()
+	h.slots.endFlush()
 	h.spiller.endFile() // It may have nothing else.
 	h.flushing.Unlock()
 }

@@ -87,7 +87,7 @@ func (h *Head) MaxTime() (t int64, ok bool) {
 	return t, t != noTime
 }
 
-// OldestSample returns the oldest timestamp in the head, except for samples being flushed, or math.MaxInt64 if there is
+// OldestSample returns the oldest timestamp in the head, including samples being flushed, or math.MaxInt64 if there is
 // none. It may be too old by less than a slot.
 func (h *Head) OldestSample() int64 { return h.slots.oldest() }
 

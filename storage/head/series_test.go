@@ -185,12 +185,13 @@ func TestFigures(t *testing.T) {
 	require.Equal(t, int64(3500), newest)
 
 	f := h.StartFlush(3000)
-	require.Equal(t, int64(3500), h.OldestSample())
+	require.Equal(t, int64(700), h.OldestSample(), "samples that are being flushed are in no part yet")
 	require.Zero(t, h.BytesBefore(3000))
 	f.Abort()
 	require.Equal(t, int64(700), h.OldestSample())
 	require.Equal(t, int64(3), h.Stats().Samples)
 	h.StartFlush(3000).Done()
+	require.Equal(t, int64(3500), h.OldestSample())
 	require.Equal(t, int64(1), h.Stats().Samples)
 	require.Equal(t, 1, h.IndexStats(1).Series)
 }

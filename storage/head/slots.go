@@ -10,7 +10,8 @@ type slots struct {
 	length int64
 	mu     struct {
 		sync.Mutex
-		stats map[int64]*slotStats // by start
+		stats       map[int64]*slotStats // by start
+		flushedMinT int64                // of the samples being flushed
 	}
 }
 
@@ -19,13 +20,16 @@ type slotStats struct {
 	samples int64
 	bytes   int64 // of closed chunks and late samples
 	minT    int64
+	// flushedMinT is, in a change, the oldest of the samples that a flush has taken.
+	flushedMinT int64
 }
 
-func newSlotStats() *slotStats { return &slotStats{minT: math.MaxInt64} }
+func newSlotStats() *slotStats { return &slotStats{minT: math.MaxInt64, flushedMinT: math.MaxInt64} }
 
 func (s *slots) init(length int64) {
 	s.length = length
 	s.mu.stats = map[int64]*slotStats{}
+	s.mu.flushedMinT = math.MaxInt64
 }
 
 // apply adds changes. A flush may subtract samples before the batch that appended them has added them: the figure is wrong
@@ -42,16 +46,23 @@ func (s *slots) apply(changes map[int64]*slotStats) {
 		f.samples += c.samples
 		f.bytes += c.bytes
 		f.minT = min(f.minT, c.minT)
+		s.mu.flushedMinT = min(s.mu.flushedMinT, c.flushedMinT)
 		if f.samples == 0 {
 			delete(s.mu.stats, start)
 		}
 	}
 }
 
+func (s *slots) endFlush() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.mu.flushedMinT = math.MaxInt64
+}
+
 func (s *slots) oldest() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	t := int64(math.MaxInt64)
+	t := s.mu.flushedMinT
 	for _, f := range s.mu.stats {
 		t = min(t, f.minT)
 	}

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"github.com/barograph-db/barograph/cmd/barograph/internal/losses"
 	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -8,7 +9,7 @@ import (
 // missing is querier.Options.Missing.
 func (s *stack) missing() []coverage.Missing {
 	if s.member == nil {
-		return s.lastLoss.Standalone(s.db.Loss())
+		return append(s.lastLoss.Standalone(s.db.Loss()), losses.OfParts(s.db.LostParts())...)
 	}
 
 	var missing []coverage.Missing

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"net/http"
 
 	"github.com/barograph-db/barograph/cluster"
@@ -34,7 +35,7 @@ func (s *stack) acknowledgeLossRoute() route {
 
 func (s *stack) acknowledgeOwnLoss() error {
 	if s.member == nil {
-		return s.db.ForgetLoss()
+		return errors.Join(s.db.ForgetLoss(), s.db.AcknowledgeLostParts())
 	}
 	return s.member.acknowledgeLoss()
 }

@@ -153,6 +153,10 @@ func (s *stack) openStorage(c *scope) (err error) {
 	s.lastLoss = losses.OpenLatest(s.cfg.disk, s.cfg.Storage.Path, s.logger)
 	if s.cfg.Cluster.Name == "" {
 		s.lastLoss.ObserveStandalone(previousVerdict, s.clock.Now())
+		s.monitor.WatchLostParts(s.db.LostParts)
+		if len(s.db.LostParts()) > 0 {
+			s.lastLoss.Notice(s.clock.Now())
+		}
 	}
 
 	// The storage stops last, but the components that stop before it may be waiting for a flush.

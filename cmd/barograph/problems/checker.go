@@ -141,6 +141,9 @@ func (c *checker) known(now time.Time, own []cluster.HealthCondition) Known {
 	k.RemoteWrite = c.remoteWrite()
 	k.Replay = c.Replay()
 	k.StorageLoss = c.storageLoss()
+	if lost := c.lostParts.Load(); lost != nil {
+		k.LostParts = (*lost)()
+	}
 	if status := c.retentionStatus.Load(); status != nil && c.Phase() == Serving {
 		k.Retention = (*status)()
 	}

@@ -25,6 +25,25 @@ func (c *checker) storageLoss() StorageLoss {
 	return StorageLoss{Cause: storage.RecordedLoss(c.opts.FS, dir), File: absolute(filepath.Join(dir, storage.LossFile))}
 }
 
+// WatchLostParts makes the monitor report the parts that a standalone node can't open.
+func (m *Monitor) WatchLostParts(lost func() []storage.LostPart) { m.lostParts.Store(&lost) }
+
+func (l *list) lostParts() {
+	for _, part := range l.LostParts {
+		p := Problem{
+			ID: samplesLost, about: part.Name,
+			Text: fmt.Sprintf("Part %s has a corrupt header, so samples between %s and %s may be missing. Queries for that time have a warning.",
+				part.Name, timeText(time.UnixMilli(part.Span.Mint).UTC()), timeText(time.UnixMilli(part.Span.Maxt+1).UTC())),
+			Mend:    l.lossRemedy("Restore a backup, or accept the loss.") + " Then end the warnings:",
+			Command: l.clusterCommand("acknowledge-loss"),
+		}
+		if !l.Admin {
+			p.Command = "touch " + Quote(absolute(part.Acknowledgement))
+		}
+		l.add(p)
+	}
+}
+
 // lossRemedy returns how to get lost samples back. A standby accepts no restore or import.
 func (l *list) lossRemedy(onPrimary string) string {
 	if isStandby(l.Status.Standby) {
@@ -48,6 +67,8 @@ func (l *list) losses() {
 		}
 		l.add(p)
 	}
+
+	l.lostParts()
 
 	if l.Lost.Shards == nil {
 		return

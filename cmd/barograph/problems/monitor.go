@@ -52,6 +52,7 @@ type Monitor struct {
 	missing       atomic.Pointer[func() string]
 	backupError   atomic.Pointer[func() string]
 	engine        atomic.Pointer[querier.Engine]
+	lostParts     atomic.Pointer[func() []storage.LostPart]
 	queryLogError atomic.Pointer[func() error]
 
 	alertmanager      atomic.Pointer[func() alertmanager.Status]

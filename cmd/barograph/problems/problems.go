@@ -67,6 +67,8 @@ type Known struct {
 	Shortfall horizon.Shortfall
 	// StorageLoss is zero unless a standalone node has lost samples.
 	StorageLoss StorageLoss
+	// LostParts are the parts of a standalone node whose headers are corrupt.
+	LostParts []storage.LostPart
 	// Silent are the IDs of nodes that are alive in gossip, but do not answer RPCs.
 	Silent []string
 	// Admin is true if the node serves the admin API.

@@ -50,3 +50,11 @@ func (l *Latest) Standalone(loss storage.Loss) []coverage.Missing {
 		Reason: "this node may have had the last copy of some samples, and " + loss.String(),
 	}}
 }
+
+// OfParts returns what the reads of a standalone node lack because parts can't be opened.
+func OfParts(lost []storage.LostPart) (missing []coverage.Missing) {
+	for _, p := range lost {
+		missing = append(missing, coverage.Missing{Cause: coverage.Lost, Span: p.Span, Reason: "a part of the storage has a corrupt header"})
+	}
+	return missing
+}
