@@ -33,6 +33,7 @@ var (
 	floatNeeds = map[string]estimate.Need{
 		"absent_over_time": estimate.Presence, "present_over_time": estimate.Presence,
 		"rate": estimate.Counter, "increase": estimate.Counter, "irate": estimate.Counter,
+		"deriv": estimate.Gauge, "predict_linear": estimate.Gauge,
 		"delta": estimate.Gauge, "idelta": estimate.Gauge, "count_over_time": estimate.Gauge, "sum_over_time": estimate.Gauge,
 		"avg_over_time": estimate.Gauge, "min_over_time": estimate.Gauge, "max_over_time": estimate.Gauge,
 		"first_over_time": estimate.Gauge, "last_over_time": estimate.Gauge, "ts_of_first_over_time": estimate.Gauge, "ts_of_last_over_time": estimate.Gauge,
@@ -196,6 +197,12 @@ func (s *estimatedSet) prepare(chunks []chunk.Chunk) (_ []chunk.Chunk, err error
 		}
 		return chunks, s.filler.Take(int64(bytes))
 	}
+	chunks, markers, err := chunk.SplitMarkers(chunks)
+	if err != nil {
+		return nil, err
+	}
+	chunks = chunk.JoinSorted(chunks, markers)
+
 	touched := func(c chunk.Chunk) bool { return c.Downsampled() && r.Touches(estimate.Extent(&c)) }
 	if r.ranged && r.function == "" {
 		if i := slices.IndexFunc(chunks, touched); i >= 0 {

@@ -291,7 +291,8 @@ func TestFoldedForTheEngine(t *testing.T) {
 	require.NoError(t, err)
 	for expr, note := range map[string]string{
 		"delta(gauge[10m])": "values of delta are estimates", "sum(avg_over_time(gauge[10m]))": "values of avg_over_time are estimates",
-		"deriv(gauge[10m])": "values are missing", "gauge[10m]": "only the first and the last sample", "gauge": "", "absent_over_time(gauge[10m])": "",
+		"deriv(gauge[10m])": "values of deriv are estimates", "stddev_over_time(gauge[10m])": "values are missing",
+		"gauge[10m]": "only the first and the last sample", "gauge": "", "absent_over_time(gauge[10m])": "",
 	} {
 		r, err := e.Instant(context.Background(), expr, time.UnixMilli(foldedTo), querier.QueryOptions{})
 		require.NoError(t, err)

@@ -419,12 +419,7 @@ func (p *downsampledPair) steadyRate() probe {
 	if p.rng.IntN(4) == 0 { // The range reaches before the first sample.
 		q.steps.start, q.steps.end = q.steps.start-5*p.width, q.steps.end-5*p.width
 	}
-	q.sensible = each(func(_ int64, want, got float64) string {
-		if math.Abs(got-want) > 0.02*want {
-			return "not within 2 %"
-		}
-		return ""
-	})
+	q.sensible = closeTo(0.02)
 	return q
 }
 

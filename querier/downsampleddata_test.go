@@ -28,12 +28,14 @@ const (
 
 // The metrics of the test data. Each has one series.
 var (
-	steadyFloats   = []string{"steady_total", "midnight_total"}
-	counterFloats  = append([]string{"restarts_total", "jitter_total", "irregular_total", "brief_total"}, steadyFloats...)
-	gaugeFloats    = []string{"gauge", "flapping", "state"}
-	allFloats      = slices.Concat(counterFloats, gaugeFloats, []string{"loop_total"})
-	steadyNatives  = []string{"steady_seconds", "midnight_seconds"}
-	allNatives     = append([]string{"restarts_seconds", "flapping_seconds", "jitter_seconds", "irregular_seconds", "brief_seconds", "gauge_seconds"}, steadyNatives...)
+	steadyFloats  = []string{"steady_total", "midnight_total"}
+	counterFloats = append([]string{"restarts_total", "jitter_total", "irregular_total", "brief_total", "sparse_total"}, steadyFloats...)
+	gaugeFloats   = []string{"gauge", "flapping", "state"}
+	allFloats     = slices.Concat(counterFloats, gaugeFloats, []string{"loop_total"})
+	steadyNatives = []string{"steady_seconds", "midnight_seconds"}
+	allNatives    = append([]string{
+		"restarts_seconds", "flapping_seconds", "flapping_scraped", "jitter_seconds", "irregular_seconds", "brief_seconds", "gauge_seconds", "sparse_seconds",
+	}, steadyNatives...)
 	staleMarker    = math.Float64frombits(value.StaleNaN)
 	downsampledAll = slices.Concat(allFloats, allNatives)
 )
@@ -55,6 +57,9 @@ func downsampledSamples(rng *rand.Rand, width int64) map[string][]series.Sample 
 			switch {
 			case kind == "jitter":
 				ts = append(ts, t+rng.Int64N(40))
+			case kind == "sparse":
+				ts = append(ts, t)
+				t += width/5 - scrape
 			case kind == "irregular":
 				t += rng.Int64N(scrape) - scrape*2/3
 				ts = append(ts, t)
@@ -93,7 +98,8 @@ func downsampledSamples(rng *rand.Rand, width int64) map[string][]series.Sample 
 			if t < 0 {
 				s.V = staleMarker
 			}
-			if native {
+			hasFloatMarker := name == "flapping_scraped" && t < 0
+			if native && !hasFloatMarker {
 				s.V, s.FH = 0, nativeOf(s.V, kind == "gauge")
 			}
 			all[name] = append(all[name], s)
@@ -133,6 +139,7 @@ func downsampledSeries(t *testing.T, rng *rand.Rand, samples map[string][]series
 			}
 			require.True(t, slices.ContainsFunc(chunks, chunk.Chunk.Downsampled), name)
 			chunks = append(chunks, rest...)
+			chunk.Sort(chunks)
 		}
 		ls := series.FromStrings("__name__", name, "job", "a", "instance", "b", "le", "+Inf")
 		all = append(all, chunk.Series{Labels: ls, Fingerprint: ls.Fingerprint(), Chunks: chunks})

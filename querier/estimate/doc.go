@@ -19,7 +19,8 @@
 // (histograms.go). A result is exact only if no step can have seen a dropped sample.
 //
 // Package eval computes most functions of floats from the windows themselves, which is exact for whole windows. It
-// uses this package for instant selectors, native histograms, and counters with frequent resets (drops.go).
+// uses this package for instant selectors, native histograms, and counters with frequent resets (drops.go). For
+// rates of histograms it only counts most of the dropped ones (dropped.go).
 //
 // Clients of remote read get no estimates, but the last sample of each window (last.go).
 package estimate

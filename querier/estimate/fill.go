@@ -21,6 +21,7 @@ type Filler struct {
 	windows  []chunk.Window
 	times    []int64
 	adjacent []int64
+	gaps     []gap
 	reader   chunk.Iterator
 }
 

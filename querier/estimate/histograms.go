@@ -76,7 +76,10 @@ func (f *Filler) outline(chunks []chunk.Chunk) (o outline, err error) {
 	if len(o.thinned) == 0 {
 		return o, nil
 	}
-	f.times, f.adjacent = f.times[:0], f.adjacent[:0]
+	if chunks, _, err = chunk.SplitMarkers(chunks); err != nil { // They count as missed scrapes.
+		return o, err
+	}
+	f.times, f.adjacent, o.gaps = f.times[:0], f.adjacent[:0], f.gaps[:0]
 	mint, maxt := o.thinned[0].MinT-f.Range, o.thinned[len(o.thinned)-1].MaxT+f.Range
 	end := int64(math.MinInt64) // of the window of the previous timestamp, if that is of a Thinned chunk
 	for at, c := range chunks {
@@ -106,14 +109,14 @@ func (f *Filler) outline(chunks []chunk.Chunk) (o outline, err error) {
 			}
 		}
 	}
-	o.times, o.interval = f.times, assumedInterval
+	o.times, o.interval, f.gaps = f.times, assumedInterval, o.gaps
 	if len(f.adjacent) > 0 {
 		slices.Sort(f.adjacent)
 		// The median of those that are not outages, which may be most for a series that comes and goes.
 		n, _ := slices.BinarySearch(f.adjacent, o.width)
 		if median := f.adjacent[max(n-1, 0)/2]; median < o.width {
 			o.interval = max(median, minInterval)
-			o.regular = f.adjacent[0] >= o.interval-o.interval/Jitter
+			o.regular = o.fitsInterval(f.adjacent[:n])
 		}
 	}
 	for i := range o.gaps {
@@ -122,6 +125,22 @@ func (f *Filler) outline(chunks []chunk.Chunk) (o outline, err error) {
 	}
 	o.gaps = slices.DeleteFunc(o.gaps, func(g gap) bool { return g.to <= g.from || o.regular && g.intervals == 1 })
 	return o, nil
+}
+
+// fitsInterval reports whether no two samples are closer than the interval, and those on both sides of the windows' borders are a
+// multiple of it apart.
+func (o *outline) fitsInterval(adjacent []int64) bool {
+	jitter := o.interval / Jitter
+	for i := 1; i < len(o.times); i++ {
+		if o.times[i]-o.times[i-1] < o.interval-jitter {
+			return false
+		}
+	}
+	return !slices.ContainsFunc(adjacent, func(distance int64) bool {
+		scrapes := (distance + o.interval/2) / o.interval
+		off := distance - scrapes*o.interval
+		return max(off, -off) > scrapes*jitter
+	})
 }
 
 // isNextToBorder reports whether a chunk may have the first or last sample of a range. Only there do stale markers matter, and

@@ -153,11 +153,19 @@ func ceil(t, width int64) int64 {
 	return end
 }
 
-// Settle is chunk.Settle, except that only samples that lie in a window are merged into it. The others keep their resolution.
+// Settle is chunk.Settle, except that only samples that lie in a window are merged into it. The others keep their resolution, and the
+// stale markers of histograms become raw samples.
 func Settle(chunks []chunk.Chunk) ([]chunk.Chunk, error) {
-	chunks, err := chunk.Separate(chunks)
+	if !slices.ContainsFunc(chunks, chunk.Chunk.Downsampled) {
+		return chunks, nil
+	}
+	chunks, markers, err := chunk.SplitMarkers(chunks)
 	if err != nil {
 		return nil, err
 	}
-	return chunk.Settle(chunks)
+	if chunks, err = chunk.Separate(chunks); err != nil {
+		return nil, err
+	}
+	chunks, err = chunk.Settle(chunks)
+	return chunk.JoinSorted(chunks, markers), err
 }

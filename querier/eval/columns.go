@@ -63,9 +63,11 @@ type want struct {
 }
 
 // touches reports whether a window overlaps the chunk.
-func (w *want) touches(c *chunk.Chunk) bool {
-	i, _ := slices.BinarySearch(w.ends, c.MinT)
-	return i < len(w.ends) && w.ends[i]-w.reach < c.MaxT
+func (w *want) touches(c *chunk.Chunk) bool { return w.touchesTimes(c.MinT, c.MaxT) }
+
+func (w *want) touchesTimes(mint, maxt int64) bool {
+	i, _ := slices.BinarySearch(w.ends, mint)
+	return i < len(w.ends) && w.ends[i]-w.reach < maxt
 }
 
 // skips reports whether the chunk is outside of the times.

@@ -46,8 +46,9 @@
 // Rates and increases of native histograms are computed from columns (histogramrates.go). For other functions, and for series
 // that change their kind or resolution, histograms are read sample by sample and passed to the engine's own functions.
 //
-// Functions of downsampled floats are computed from their windows (downsampled.go). Instant selectors and downsampled
-// histograms read the samples of package estimate. A result that may differ from that of raw samples gets an info.
+// Functions of downsampled floats are computed from their windows (downsampled.go, trend.go), and rates of downsampled
+// histograms from the kept ones (thinnedrates.go). Instant selectors and other functions of histograms read the samples of package
+// estimate. A result that may differ from that of raw samples gets an info.
 //
 // Deltas have functions of their own (deltas.go), which package deltas defines.
 //

@@ -311,6 +311,11 @@ func (f *downsampled) eval(x *scan, w *work, out []float64) (seen int64) {
 		if hi := int(w.hi[i]); x.function.sees == seesLastTwo && hi-int(w.lo[i]) >= 2 && w.at(hi-2) > f.windows[last-1].LastT {
 			continue // It looks at samples only.
 		}
+		if x.function.ofLine != nil {
+			v.reset(begin, end)
+			out[i] = v.fit(x, f.windows[first:last], w, i)
+			continue
+		}
 		if x.function.windows == nil {
 			out[i] = partial.Absent
 			f.unknown = true

@@ -20,6 +20,8 @@ type function struct {
 	falls bool
 	// windows computes a value from the windows that are kept of old days. It is nil if these are not enough.
 	windows func(v *view, seconds float64) float64
+	// ofLine computes a value from the line that is fitted to those windows instead. The intercept is at the time of the step.
+	ofLine func(slope, intercept float64, numbers []float64) float64
 	// with returns the kernel for the numbers among the arguments, or nil if the engine rejects them. It is nil for
 	// functions without numbers.
 	with func(numbers []float64) kernel
@@ -92,9 +94,9 @@ var rangeFunctions = map[string]*function{
 	"stdvar_over_time": {kernel: windowed(1, variance)},
 	"stddev_over_time": {kernel: windowed(1, deviation)},
 	"mad_over_time":    {kernel: (*work).absoluteDeviation},
-	"deriv":            {kernel: (*work).slope},
+	"deriv":            {kernel: (*work).slope, ofLine: func(slope, _ float64, _ []float64) float64 { return slope }},
 
 	"quantile_over_time":           {with: quantileOverTime},
-	"predict_linear":               {with: predictLinear},
+	"predict_linear":               {with: predictLinear, ofLine: func(slope, intercept float64, numbers []float64) float64 { return intercept + slope*numbers[0] }},
 	"double_exponential_smoothing": {with: doubleSmoothing},
 }

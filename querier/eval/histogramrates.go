@@ -7,6 +7,7 @@ import (
 
 	"github.com/prometheus/prometheus/model/histogram"
 
+	"github.com/barograph-db/barograph/querier/estimate"
 	"github.com/barograph-db/barograph/querier/partial"
 	"github.com/barograph-db/barograph/storage/chunk"
 )
@@ -35,6 +36,9 @@ type histogramRates struct {
 	largest            int // size of the largest histogram of the series
 	bytes, taken       int64
 	results            histogramColumn
+
+	isThinned bool // The series has downsampled histograms.
+	dropped   estimate.Dropped
 }
 
 // histogramSamples has what work lacks of the samples of a series. Later queries reuse it.
@@ -43,6 +47,8 @@ type histogramSamples struct {
 	sums  []float64
 	// weights has, before each sample and after the last, how much all earlier ones count in the engine's statistics.
 	weights []int64
+	// numbers counts the samples up to each one, including dropped ones. Only a thinned series has them.
+	numbers []int64
 	// built has the histogram of each sample that needs one, and nil for the others.
 	built []*histogram.FloatHistogram
 	// spare has the memory for those histograms, of which the series uses the first ones.
@@ -74,25 +80,33 @@ func (r *histogramRates) release() {
 	}
 }
 
-// load reads the chunks of a series that its windows touch. It returns false if the series must be left to mixed.
-func (r *histogramRates) load(chunks []chunk.Chunk, want *want) (ok bool, err error) {
+// load reads the chunks of a series that its windows touch. It returns false if the series must be left to mixed. filler is
+// nil unless the series is thinned.
+func (r *histogramRates) load(chunks []chunk.Chunk, want *want, filler *estimate.Filler) (ok bool, err error) {
 	w := r.work
 	w.times, w.values, w.marks, w.spans, w.rhythm = w.times[:0], w.values[:0], w.marks[:0], w.spans[:0], rhythm{}
 	r.sums, r.built, r.weights = r.sums[:0], r.built[:0], append(r.weights[:0], 0)
 	r.used, r.nextBegin, r.nextEnd, r.largest, r.bytes = 0, 0, 0, 0, 0
 
+	r.numbers, r.dropped, r.isThinned = r.numbers[:0], estimate.Dropped{}, filler != nil
+	if r.isThinned {
+		if r.dropped, err = filler.Dropped(chunks); err != nil {
+			return false, err
+		}
+	}
+
 	for i := range chunks {
 		switch c := &chunks[i]; {
 		case want.skips(c):
 			continue
-		case c.Downsampled():
+		case c.Downsampled() && !c.Sampled():
 			return false, nil
-		case !want.touches(c):
+		case !want.touchesTimes(estimate.Extent(c)):
 			continue
 		case c.Enc.Float():
 			ok, err = hasOnlyMarkers(c)
 		default:
-			ok, err = r.addChunk(c)
+			ok, err = r.addChunk(c, want)
 		}
 		if !ok || err != nil {
 			return false, err
@@ -107,18 +121,21 @@ func hasOnlyMarkers(c *chunk.Chunk) (bool, error) {
 	return present(values) == 0, err
 }
 
-func (r *histogramRates) addChunk(c *chunk.Chunk) (ok bool, err error) {
+func (r *histogramRates) addChunk(c *chunk.Chunk, want *want) (ok bool, err error) {
 	if err := r.chunk.Decode(*c); err != nil {
 		return false, err
 	}
+	if c.Sampled() {
+		r.noteMarkers(c, want)
+	}
 	for i := range r.chunk.Runs {
-		if !r.addRun(&r.chunk.Runs[i]) {
+		if !r.addRun(&r.chunk.Runs[i], c.Sampled()) {
 			return false, nil
 		}
 	}
 
 	// The memory of the largest series is taken once.
-	needed := r.bytes + int64(r.chunk.Size()) + int64(len(r.sums))*histogramSampleBytes
+	needed := r.bytes + int64(r.chunk.Size()) + int64(len(r.sums))*histogramSampleBytes + int64(len(r.numbers))*2*8
 	if growth := needed - r.taken; growth > 0 {
 		r.taken = needed
 		return true, r.take(growth)
@@ -127,23 +144,46 @@ func (r *histogramRates) addChunk(c *chunk.Chunk) (ok bool, err error) {
 }
 
 // addRun adds the samples of a run. It returns false if they are no counters of the same kind as those before.
-func (r *histogramRates) addRun(run *chunk.HistogramRun) bool {
+func (r *histogramRates) addRun(run *chunk.HistogramRun, isThinned bool) bool {
 	if run.Gauge {
 		return false
 	}
-	w, c := r.work, &r.chunk
 
-	first := r.build(run, run.From)
+	first, followsReset := r.build(run, run.From), false
 	if n := len(r.built); n > 0 {
 		previous := r.built[n-1]
 		if !partial.SameBounds(first, previous) {
 			return false
 		}
-		if first.DetectReset(previous) {
-			w.marks = append(w.marks, int32(n))
+		followsReset = first.DetectReset(previous)
+		if followsReset {
+			r.work.marks = append(r.work.marks, int32(n))
 		}
 	}
 
+	if !isThinned {
+		r.addRaw(run, first)
+	} else if !r.addThinned(run, first, followsReset) {
+		return false
+	}
+
+	// The engine sees no buckets either if the query reads none.
+	seen := first
+	if !r.withBuckets {
+		seen = &histogram.FloatHistogram{}
+	}
+	r.largest = max(r.largest, seen.Size())
+	weight, total := sizeOf(seen), r.weights[len(r.weights)-1]
+	for len(r.weights) <= len(r.sums) {
+		total += weight
+		r.weights = append(r.weights, total)
+	}
+	return true
+}
+
+// addRaw adds the samples of a run, of which the first is built already.
+func (r *histogramRates) addRaw(run *chunk.HistogramRun, first *histogram.FloatHistogram) {
+	w, c := r.work, &r.chunk
 	r.built = append(r.built, first)
 	for i := run.From + 1; i < run.To; i++ {
 		var h *histogram.FloatHistogram
@@ -156,18 +196,9 @@ func (r *histogramRates) addRun(run *chunk.HistogramRun) bool {
 	w.values = append(w.values, c.Counts[run.From:run.To]...)
 	r.sums = append(r.sums, c.Sums[run.From:run.To]...)
 
-	// The engine sees no buckets either if the query reads none.
-	seen := first
-	if !r.withBuckets {
-		seen = &histogram.FloatHistogram{}
+	for r.isThinned && len(r.numbers) < len(r.sums) {
+		r.numbers = append(r.numbers, r.lastNumber()+1)
 	}
-	r.largest = max(r.largest, seen.Size())
-	weight, total := sizeOf(seen), r.weights[len(r.weights)-1]
-	for range run.To - run.From {
-		total += weight
-		r.weights = append(r.weights, total)
-	}
-	return true
 }
 
 // bordersWindow reports whether a sample may be the first or the last of a window, given its time and that of the next one. It must be
@@ -185,14 +216,18 @@ func (r *histogramRates) bordersWindow(t, next int64) bool {
 
 // build returns the histogram of a sample in the current chunk. It stays valid until the next series is loaded.
 func (r *histogramRates) build(run *chunk.HistogramRun, i int) *histogram.FloatHistogram {
-	if r.used == len(r.spare) {
-		r.spare = append(r.spare, &histogram.FloatHistogram{})
-	}
-	h := r.spare[r.used]
-	r.used++
+	h := r.nextSpare()
 	r.chunk.At(run, i, h)
 	r.bytes += int64(h.Size())
 	return h
+}
+
+func (r *histogramRates) nextSpare() *histogram.FloatHistogram {
+	if r.used == len(r.spare) {
+		r.spare = append(r.spare, &histogram.FloatHistogram{})
+	}
+	r.used++
+	return r.spare[r.used-1]
 }
 
 // eval returns the result of each step for the loaded series, and adds to its statistics. steps may be empty.
@@ -226,8 +261,13 @@ func (r *histogramRates) eval(steps Statistics) ([]*histogram.FloatHistogram, ta
 			return nil, t, err
 		}
 
-		// As with floats, the count can't have been below zero before the first sample.
 		x.extendTo(step)
+		if r.isThinned {
+			x.gaps = int(r.numbers[hi-1] - r.numbers[lo])
+			x.extend(x.seconds)
+		}
+
+		// As with floats, the count can't have been below zero before the first sample.
 		factor := x.factor
 		if first := w.values[lo]; h.Count > 0 && first >= 0 {
 			factor = x.clamped(first, h.Count)

@@ -77,7 +77,11 @@ func prefetch(s *chunk.Series) (sum byte) {
 
 // add finds out from the chunks of a series how it must be read, and adds it to the run.
 func (x *scan) add(r *run, s chunk.Series, want *want) (err error) {
-	if slices.ContainsFunc(s.Chunks, func(c chunk.Chunk) bool { return c.Enc == chunk.Thinned }) {
+	var markers []chunk.Chunk
+	if slices.ContainsFunc(s.Chunks, chunk.Chunk.Downsampled) && slices.ContainsFunc(s.Chunks, func(c chunk.Chunk) bool { return !c.Enc.Float() }) {
+		if s.Chunks, markers, err = chunk.SplitMarkers(s.Chunks); err != nil {
+			return err
+		}
 		if s.Chunks, err = estimate.Settle(s.Chunks); err != nil {
 			return err
 		}
@@ -87,6 +91,9 @@ func (x *scan) add(r *run, s chunk.Series, want *want) (err error) {
 	}
 
 	in := input{labels: s.Labels, chunks: s.Chunks, origin: s.Fingerprint}
+	if x.function.current { // Ranges ignore stale markers.
+		in.chunks = chunk.JoinSorted(in.chunks, markers)
+	}
 	if s.Labels.IsDelta() {
 		r.hasDeltas, in.delta = true, x.knowsDeltas()
 	}
@@ -212,7 +219,11 @@ func (e *scanCursor) evalRates(s *input) (partial.Values, error) {
 	if e.rates == nil {
 		e.rates = newHistogramRates(e)
 	}
-	loaded, err := e.rates.load(s.chunks, &e.want)
+	var filler *estimate.Filler
+	if slices.ContainsFunc(s.chunks, chunk.Chunk.Sampled) {
+		filler = e.filler()
+	}
+	loaded, err := e.rates.load(s.chunks, &e.want, filler)
 	if err != nil {
 		return partial.Values{}, err
 	}
@@ -228,6 +239,7 @@ func (e *scanCursor) evalRates(s *input) (partial.Values, error) {
 		e.floats[i] = partial.Absent
 	}
 	s.setPoints(t.points)
+	e.downsampled.guessed = max(e.downsampled.guessed, e.rates.dropped.Inexact)
 	return partial.Values{Floats: e.floats, Histograms: histograms}, e.tally(t)
 }
 

@@ -15,6 +15,7 @@ import (
 type windowFunction struct {
 	function *function
 	kernel   kernel
+	numbers  []float64    // the arguments besides the range
 	call     *parser.Call // nil for the functions of an instant selector
 	window   int64        // in milliseconds
 	seconds  float64      // the same in seconds
@@ -49,7 +50,7 @@ func (p planner) planRangeFunction(n *parser.Call) *Expr {
 		return nil
 	}
 
-	w := windowFunction{function: f, kernel: f.kernel, call: n, window: window.Milliseconds(), seconds: window.Seconds()}
+	w := windowFunction{function: f, kernel: f.kernel, numbers: numbers, call: n, window: window.Milliseconds(), seconds: window.Seconds()}
 	if f.with != nil {
 		w.kernel = f.with(numbers)
 	}
