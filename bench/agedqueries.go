@@ -47,7 +47,7 @@ func (c *config) runAgedQueries(ctx context.Context, out io.Writer, r agedRun) e
 	sets, stores := strings.Split(r.queries.sets, ","), strings.Split(r.queries.stores, ",")
 	for _, set := range sets {
 		if _, ok := agedSets[set]; !ok {
-			return fmt.Errorf("invalid set %q: must be deep, wide or sparse", set)
+			return fmt.Errorf("invalid set %q: must be deep, wide, sparse or native", set)
 		}
 	}
 	for _, store := range stores {
@@ -61,7 +61,7 @@ func (c *config) runAgedQueries(ctx context.Context, out io.Writer, r agedRun) e
 	for _, set := range sets {
 		results := &agedResults{set: set}
 		for _, kind := range stores {
-			if set == sparseSet && kind == victoriaStore {
+			if (set == sparseSet || set == nativeSet) && kind == victoriaStore {
 				continue
 			}
 			store, err := c.openAgedSet(ctx, r, set, kind)
@@ -158,7 +158,7 @@ func (a *agedNodes) runInNewProcess(ctx context.Context, q agedQuery) (_ []meter
 	defer s.kill() // It gets no chance to save caches for the next process.
 
 	runs := make([]meteredRequest, 1)
-	if q.kind == yearGraph || q.kind == localGraph || q.kind == yearJoin {
+	if q.kind == yearGraph || q.kind == localGraph || q.kind == yearJoin || q.kind == nativeGraph {
 		runs = make([]meteredRequest, 2)
 	}
 	for i := range runs {

@@ -111,6 +111,9 @@ func (r *agedResults) summarize(table *figureTable) {
 				set(q.name+", × 40 days: CPU time; peak memory", "≤ 12; ≤ 2", "%s; %s", cost.cold/base.cold, ratio(cost.peakBytes, base.peakBytes))
 			case labelList:
 				set(q.name+", cold (× VictoriaMetrics)", "≤ 100 ms, or ≤ 2; raw ≤ 5", "%s ms (%s)", cost.cold, cost.cold/victoria.figures(q.name).cold)
+			case nativeGraph:
+				raw := r.column(rawStore).figures(q.name)
+				set(q.name+", × raw samples, cold / warm", "tiers ≤ 0.5", "%s / %s", cost.cold/raw.cold, cost.warm/raw.warm)
 			case sparseGraph:
 				set(q.name+": CPU time; elapsed", "within the timeout", "%s s; %s s", cost.cold/1000, cost.elapsed.Seconds())
 			}

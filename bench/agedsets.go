@@ -21,6 +21,8 @@ const (
 	wideSet = "wide"
 	// sparseSet is measured only against the timeout, so VictoriaMetrics does not get it.
 	sparseSet = "sparse"
+	// nativeSet compares tiers with raw samples. VictoriaMetrics has no native histograms.
+	nativeSet = "native"
 )
 
 // agedSets are the histories on which queries are measured.
@@ -28,6 +30,7 @@ var agedSets = map[string]aged.History{
 	deepSet:   {Days: 400, Pods: 12, Interval: 15 * time.Second},
 	wideSet:   {Days: 400, Pods: 500, Interval: time.Minute},
 	sparseSet: {Days: 90, Pods: 5000, Interval: time.Hour},
+	nativeSet: {Days: 70, Pods: 10, Interval: 15 * time.Second, Histograms: true},
 }
 
 // openAgedSet returns one kind of store with one of the agedSets.

@@ -21,6 +21,7 @@ const (
 	longGraph                   // the ratios of CPU time and memory to its base
 	labelList                   // the ratio to VictoriaMetrics
 	sparseGraph                 // the time until it is answered
+	nativeGraph                 // the ratio to raw samples
 	ungraded                    // none
 )
 
@@ -43,6 +44,7 @@ const (
 	usagePanel     = `sum by (namespace) (increase(container_cpu_usage_seconds_total[$__interval]))`
 	memoryPanel    = `sum by (namespace) (container_memory_working_set_bytes)`
 	peakPanel      = `max by (namespace) (max_over_time(container_memory_working_set_bytes[$__interval]))`
+	latencyPanel   = `histogram_quantile(0.99, sum(rate(http_request_duration_seconds[$__rate_interval])))`
 	joinPanel      = `sum by (priority_class) (container_memory_working_set_bytes * on (namespace, pod) group_left (priority_class) kube_pod_info)`
 )
 
@@ -73,6 +75,9 @@ func agedQueries(set string, h aged.History) []agedQuery {
 			{name: "CPU by namespace", kind: sparseGraph, path: rangePath, form: quarter.form(h, cpuPanel)},
 			{name: "join", kind: sparseGraph, path: rangePath, form: quarter.form(h, joinPanel)},
 		}
+	case nativeSet:
+		month := agedGraph{days: 30, endsDaysAgo: 35, step: 2 * time.Hour}
+		return []agedQuery{{name: "latency of an old month", kind: nativeGraph, path: rangePath, form: month.form(h, latencyPanel)}}
 	case wideSet:
 		return slices.Concat(yearQueries(h), growthQueries(h, "CPU", cpuPanel), growthQueries(h, "memory", memoryPanel), listQueries(h))
 	default:

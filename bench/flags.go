@@ -183,7 +183,7 @@ func (s *settings) agedFlags(fs *flag.FlagSet) {
 	fs.DurationVar(&s.aged.timeout, "timeout", time.Hour, "time after which a part is given up")
 
 	q := &s.aged.queries
-	fs.StringVar(&q.sets, "sets", "deep,wide,sparse", "histories for queries: deep has 12 pods at 15s and wide 500 at 1m, for 400 days; sparse has 5,000 at 1h for 90 days")
+	fs.StringVar(&q.sets, "sets", "deep,wide,sparse,native", "histories for queries: deep has 12 pods at 15s and wide 500 at 1m, for 400 days; sparse has 5,000 at 1h for 90 days; native has 10 with native histograms")
 	fs.StringVar(&q.stores, "stores", "tiers,raw,victoria-metrics", "stores for queries: Barograph with and without downsampling, and the victoria-metrics in PATH")
 	fs.StringVar(&q.match, "match", "", "regular expression for the names of the queries to run; ^$ only builds the stores")
 	fs.DurationVar(&q.cpuLimit, "cpu-limit", 4*time.Minute, "CPU time after which a query is given up")

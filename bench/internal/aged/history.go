@@ -31,7 +31,9 @@ type History struct {
 	PodLife time.Duration
 	// Interval is the time between samples. Above 75 seconds, they are too few to become windows.
 	Interval time.Duration
-	Seed     uint64
+	// Histograms gives each pod a native histogram in place of its gauge. Only Bundles supports that.
+	Histograms bool
+	Seed       uint64
 }
 
 // Validate returns an error if the history can't be generated.

@@ -29,6 +29,7 @@ const (
 	counter kind = iota
 	gauge
 	info
+	latencies
 )
 
 // source is a series, without its chunks.
@@ -114,10 +115,14 @@ func (h History) podSources(pod int, life series.Span) []source {
 		"name", containerID, "container", "main", "image", fmt.Sprintf("images.example/%s:1.%d", service, generation/7),
 		"id", "/kubepods.slice/kubepods-burstable.slice/kubepods-burstable-pod" + uid + ".slice/cri-containerd-" + containerID + ".scope",
 	})
+	third := target.with(gauge, "container_memory_working_set_bytes", container)
+	if h.Histograms {
+		third = target.with(latencies, "http_request_duration_seconds", common)
+	}
 	return []source{
 		target.with(info, "kube_pod_info", state),
 		target.with(counter, "container_cpu_usage_seconds_total", container),
-		target.with(gauge, "container_memory_working_set_bytes", container),
+		third,
 	}
 }
 
@@ -161,6 +166,9 @@ func (h History) samples(s source, period series.Span, limit int, emit func(time
 
 // chunks returns the samples that a series has in a period.
 func (h History) chunks(s source, period series.Span) (chunks []chunk.Chunk) {
+	if s.kind == latencies {
+		return h.histogramChunks(s, period)
+	}
 	h.samples(s, period, chunkSamples, func(times []int64, values []float64) {
 		c, _ := chunk.EncodeFloats(nil, times, values)
 		chunks = append(chunks, c)
