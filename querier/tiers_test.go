@@ -118,6 +118,33 @@ func (p *downsampledPair) checkTiered(f form, metric string, step, length int64)
 	}
 }
 
+func TestMissedScrapesAtBordersAreNotTheInterval(t *testing.T) {
+	const interval = 30_000
+	bubble.Test(t, func(t *testing.T) {
+		from := tierBorder() - wholeDay
+		missing := func(hours int64, withMarkers bool) (samples []series.Sample) {
+			for at := from + 7000; at < from+hours*hourMillis; at += interval {
+				if at%hourMillis < hourMillis-interval {
+					samples = append(samples, series.Sample{T: at, FH: nativeOf(float64(100+(at-from)/interval), false)})
+				} else if withMarkers {
+					samples = append(samples, series.Sample{T: at, V: staleMarker})
+				}
+			}
+			return samples
+		}
+
+		samples := map[string][]series.Sample{"brief": missing(2, false), "marked": missing(12, true)}
+		p := newTieredPair(t, time.Hour, samples)
+		for metric := range samples {
+			for _, expr := range []string{"increase(%s[1h])", "delta(%s[1h])", "%s offset -45s"} {
+				expr = fmt.Sprintf("histogram_count("+expr+")", metric)
+				got := p.ask(p.engines[0], expr, steps{start: from + hourMillis, end: from + hourMillis, step: hourMillis})
+				require.Contains(t, strings.Join(got.notes, " "), "are estimates", expr)
+			}
+		}
+	})
+}
+
 // closeTo complains about points that are missing, or differ by more than a fraction.
 func closeTo(fraction float64) func(raw, got response) string {
 	return each(func(_ int64, want, got float64) string {
@@ -139,6 +166,9 @@ func TestForecastsFromWindows(t *testing.T) {
 				for name, v := range map[string]float64{"bent": bent, "straight": 1e9 + 1e4*days, "flat": 0.1} {
 					samples[name] = append(samples[name], series.Sample{T: at, V: v})
 				}
+				if at%hourMillis < 10*60_000 || at%hourMillis > 55*60_000 {
+					samples["interrupted"] = append(samples["interrupted"], series.Sample{T: at, V: 1e4 * days})
+				}
 			}
 			p := newTieredPair(t, width, samples)
 
@@ -148,9 +178,10 @@ func TestForecastsFromWindows(t *testing.T) {
 				"deriv(bent[2w])": daily,
 				"predict_linear(bent[2w] offset 1d, 86400 * 30) - 1e6":    daily,
 				"predict_linear(bent[2w], 86400 * 30 + time() * 0) - 1e6": daily, // Prometheus' engine evaluates it.
-				"deriv(flat[2w])":                            daily,
-				"deriv(straight[3m])":                        unaligned,
-				"predict_linear(straight[47m], 86400) - 1e9": unaligned,
+				"deriv(interrupted[8m] offset -4m)":                       {start: daily.start, end: border, step: wholeDay},
+				"deriv(flat[2w])":                                         daily,
+				"deriv(straight[3m])":                                     unaligned,
+				"predict_linear(straight[47m], 86400) - 1e9":              unaligned,
 			} {
 				raw, got := p.ask(p.raw, expr, s), p.ask(p.engines[0], expr, s)
 				require.NotEmpty(t, raw.points, expr)

@@ -19,6 +19,8 @@ const (
 	assumedInterval = 15_000
 	// minInterval limits the number of reconstructed histograms, in milliseconds.
 	minInterval = 1000
+	// minEvidence is how many pairs of consecutive samples confirm a scrape interval. Fewer may each have missed a scrape.
+	minEvidence = 3
 	// manyWindows is the number of windows in a range from which on its number of samples changes a rate by less than 1 %.
 	manyWindows = 100
 )
@@ -76,7 +78,8 @@ func (f *Filler) outline(chunks []chunk.Chunk) (o outline, err error) {
 	if len(o.thinned) == 0 {
 		return o, nil
 	}
-	if chunks, _, err = chunk.SplitMarkers(chunks); err != nil { // They count as missed scrapes.
+	chunks, markers, err := chunk.SplitMarkers(chunks) // They count as missed scrapes.
+	if err != nil {
 		return o, err
 	}
 	f.times, f.adjacent, o.gaps = f.times[:0], f.adjacent[:0], f.gaps[:0]
@@ -96,12 +99,15 @@ func (f *Filler) outline(chunks []chunk.Chunk) (o outline, err error) {
 			return o, err
 		}
 		for i := from; i < len(f.times); i++ {
-			t := f.times[i]
+			t, followsMarker := f.times[i], false
+			for len(markers) > 0 && markers[0].MinT < t {
+				markers, followsMarker = markers[1:], true
+			}
 			switch {
 			case end == math.MinInt64 || c.Enc != chunk.Thinned:
 			case t <= end:
 				o.gaps = append(o.gaps, gap{from: f.times[i-1], to: t})
-			default:
+			case !followsMarker:
 				f.adjacent = append(f.adjacent, t-f.times[i-1])
 			}
 			if end = math.MinInt64; c.Enc == chunk.Thinned {
@@ -130,13 +136,17 @@ func (f *Filler) outline(chunks []chunk.Chunk) (o outline, err error) {
 // fitsInterval reports whether no two samples are closer than the interval, and those on both sides of the windows' borders are a
 // multiple of it apart.
 func (o *outline) fitsInterval(adjacent []int64) bool {
-	jitter := o.interval / Jitter
+	jitter, evidence := o.interval/Jitter, 0
 	for i := 1; i < len(o.times); i++ {
-		if o.times[i]-o.times[i-1] < o.interval-jitter {
+		distance := o.times[i] - o.times[i-1]
+		if distance < o.interval-jitter {
 			return false
 		}
+		if distance <= o.interval+jitter {
+			evidence++
+		}
 	}
-	return !slices.ContainsFunc(adjacent, func(distance int64) bool {
+	return evidence >= minEvidence && !slices.ContainsFunc(adjacent, func(distance int64) bool {
 		scrapes := (distance + o.interval/2) / o.interval
 		off := distance - scrapes*o.interval
 		return max(off, -off) > scrapes*jitter

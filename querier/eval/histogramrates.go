@@ -93,6 +93,9 @@ func (r *histogramRates) load(chunks []chunk.Chunk, want *want, filler *estimate
 		if r.dropped, err = filler.Dropped(chunks); err != nil {
 			return false, err
 		}
+		if chunks, _, err = chunk.SplitMarkers(chunks); err != nil {
+			return false, err
+		}
 	}
 
 	for i := range chunks {

@@ -91,7 +91,8 @@ func (x *scan) add(r *run, s chunk.Series, want *want) (err error) {
 	}
 
 	in := input{labels: s.Labels, chunks: s.Chunks, origin: s.Fingerprint}
-	if x.function.current { // Ranges ignore stale markers.
+	// Ranges ignore stale markers, but those between thinned histograms show that scrapes were missed.
+	if x.function.current || len(markers) > 0 && slices.ContainsFunc(s.Chunks, chunk.Chunk.Sampled) {
 		in.chunks = chunk.JoinSorted(in.chunks, markers)
 	}
 	if s.Labels.IsDelta() {

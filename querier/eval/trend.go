@@ -53,6 +53,9 @@ func (v *view) fit(x *scan, windows []chunk.Window, w *work, step int) float64 {
 			// The middle of what the range has is elsewhere, so the mean moves along the line between the window's ends.
 			seen, _ = v.cut(whole, 0, 0) // A window that is cut has several samples.
 			mean += ((seen.First - whole.First) + (seen.Last - whole.Last)) / 2
+			if len(windows) <= 2 { // Within so short a range, a mean that an outage has shifted would decide the slope.
+				mean = (seen.First + seen.Last) / 2
+			}
 		}
 		f.add((seconds(seen.FirstT)+seconds(seen.LastT))/2, mean, float64(seen.Count))
 	}
