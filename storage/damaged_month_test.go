@@ -28,6 +28,10 @@ func TestCorruptHeaderOfAMonthIsReportedForAllItsDays(t *testing.T) {
 	require.Len(t, db.LostParts(), 1)
 	require.Equal(t, series.MonthOf(midnight), db.LostParts()[0].Span)
 
+	keptFrom := db.keptFrom.Swap(series.MonthOf(midnight).Maxt + 1)
+	require.Empty(t, db.LostParts(), "retention would have dropped it")
+	db.keptFrom.Store(keptFrom)
+
 	require.NoError(t, db.AcknowledgeLostParts())
 	db.stop()
 	db = run(t, fs, opts)

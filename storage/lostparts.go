@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/barograph-db/barograph/storage/block"
 	"github.com/barograph-db/barograph/storage/series"
@@ -24,10 +25,13 @@ func (db *DB) newLostPart(m block.Meta) LostPart {
 	}
 }
 
-// LostParts returns the parts that Open could not read, unless their loss is acknowledged. A caller that can repair them uses
-// Events.Damaged instead.
+// LostParts returns the parts that Open could not read, unless they have expired or their loss is acknowledged. A caller that can
+// repair them uses Events.Damaged instead.
 func (db *DB) LostParts() (lost []LostPart) {
 	for _, p := range db.lostParts {
+		if p.Span.Maxt < db.KeptFrom(time.Now()) {
+			continue
+		}
 		if _, err := db.opts.FS.Stat(p.Acknowledgement); err != nil {
 			lost = append(lost, p)
 		}
