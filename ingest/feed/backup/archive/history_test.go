@@ -87,6 +87,33 @@ func (b lockedBucket) Delete(ctx context.Context, key string) error {
 	return b.Bucket.Delete(ctx, key)
 }
 
+// hidingBucket lists an object, but does not find it.
+type hidingBucket struct {
+	bucket.Bucket
+	hidden string
+}
+
+func (b *hidingBucket) Get(ctx context.Context, key string, maxBytes int64) ([]byte, error) {
+	if key == b.hidden {
+		return nil, bucket.ErrNotFound
+	}
+	return b.Bucket.Get(ctx, key, maxBytes)
+}
+
+func TestPruneKeepsObjectsWhileAManifestIsNotFound(t *testing.T) {
+	b := &hidingBucket{Bucket: memoryBucket(t)}
+	a := New(b, "a")
+	writeBackup(t, a, day)
+	kept, _, _ := writeBackup(t, a, 5*day)
+	writeBackup(t, a, 10*day)
+	b.hidden = a.Path(kept.Key)
+
+	result, err := a.Prune(t.Context(), Policy{Now: 10 * day, Keep: 48 * time.Hour})
+	require.ErrorContains(t, err, "no objects are pruned")
+	require.Equal(t, 1, result.Manifests)
+	require.Zero(t, result.Objects)
+}
+
 func TestPruneBranches(t *testing.T) {
 	policy := Policy{Now: 10 * day, Keep: time.Hour}
 	tr := newTree(t, memoryBucket(t), "a1- b2a c3b d4b*")

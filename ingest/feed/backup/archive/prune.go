@@ -92,7 +92,7 @@ func (a *Archive) Prune(ctx context.Context, p Policy) (result Pruned, err error
 	var unreadable error
 	for _, e := range remaining {
 		switch err := u.add(ctx, a, e); {
-		case err == nil, errors.Is(err, bucket.ErrNotFound):
+		case err == nil:
 		case IsLost(err):
 			unreadable = fmt.Errorf("no objects are pruned until this manifest has expired or is deleted: %w", err)
 		default:

@@ -187,6 +187,9 @@ func (s *s3) Dirs(ctx context.Context, prefix string) ([]string, error) {
 	return slices.Compact(names), nil
 }
 
+// maxRepeatedKeys allows for a directory that is listed on several pages.
+const maxRepeatedKeys = 32
+
 // list calls visit for each key with a prefix, until it returns false. Unless it is recursive, it visits directories,
 // with a final slash, in place of their keys.
 //
@@ -199,6 +202,7 @@ func (s *s3) list(ctx context.Context, prefix string, recursive bool, visit func
 	visited := map[[16]byte]struct{}{}
 	opts := minio.ListObjectsOptions{Prefix: s.prefix + prefix, Recursive: recursive, FetchOwner: new(false)}
 	return s.retry(ctx, "list", prefix, func(c *minio.Core) error {
+		skipped := 0
 		for object := range c.ListObjectsIter(ctx, s.bucket, opts) {
 			if r, ok := errors.AsType[minio.ErrorResponse](object.Err); ok && r.Code == minio.NoSuchKey && len(visited) == 0 {
 				break // Servers that keep objects in a file system answer this for an empty prefix.
@@ -208,6 +212,14 @@ func (s *s3) list(ctx context.Context, prefix string, recursive bool, visit func
 			}
 			sum := sha256.Sum256([]byte(object.Key))
 			if _, ok := visited[[16]byte(sum[:])]; ok || !strings.HasPrefix(object.Key, opts.Prefix) {
+				// A retry repeats each key once, and pages may overlap. Keys outside of the prefix count only when they repeat.
+				if ok {
+					skipped++
+				}
+				if skipped > 2*len(visited)+maxRepeatedKeys {
+					return errEndlessListing
+				}
+				visited[[16]byte(sum[:])] = struct{}{}
 				continue
 			}
 			visited[[16]byte(sum[:])] = struct{}{}

@@ -56,7 +56,7 @@ func (s *s3) newClient() (*minio.Core, *http.Transport, error) {
 		return nil, nil, err
 	}
 	opts := &minio.Options{
-		Creds: credentials.New(s.credentials(transport.TLSClientConfig)), Secure: endpoint.Scheme == "https", Transport: transport, Region: s.config.Region,
+		Creds: credentials.New(s.credentials(transport.TLSClientConfig)), Secure: endpoint.Scheme == "https", Transport: notFoundCheck{transport}, Region: s.config.Region,
 		MaxRetries: 1, // The library's retries would cover neither the lookup of the region nor the body of a response.
 	}
 	switch s.config.BucketLookup {
@@ -64,6 +64,10 @@ func (s *s3) newClient() (*minio.Core, *http.Transport, error) {
 		opts.BucketLookup = minio.BucketLookupPath
 	case LookupDNS:
 		opts.BucketLookup = minio.BucketLookupDNS
+	default:
+		if strings.HasSuffix(endpoint.Hostname(), ".myqcloud.com") { // Tencent COS refuses a bucket in the path.
+			opts.BucketLookup = minio.BucketLookupDNS
+		}
 	}
 	client, err := minio.NewCore(endpoint.Host, opts)
 	if err != nil {

@@ -1,11 +1,13 @@
 package bucket
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/url"
 	"os"
@@ -17,12 +19,40 @@ import (
 // maxMessageRunes bounds the part of a server's message that an error quotes.
 const maxMessageRunes = 200
 
+var (
+	errForeignNotFound = errors.New("status 404 without an S3 error document: a proxy in front of the server may have no route to it, or the endpoint is wrong")
+	errEndlessListing  = errors.New("the S3 server keeps returning the same keys: it, or a proxy in front of it, ignores the continuation token")
+)
+
+// notFoundCheck fails a download or a listing whose 404 does not come from an S3 server. The library would say that the object does
+// not exist.
+type notFoundCheck struct{ next http.RoundTripper }
+
+// RoundTrip implements http.RoundTripper.
+func (c notFoundCheck) RoundTrip(req *http.Request) (*http.Response, error) {
+	const maxDocumentBytes = 64 << 10
+	resp, err := c.next.RoundTrip(req)
+	if err != nil || req.Method != http.MethodGet || resp.StatusCode != http.StatusNotFound {
+		return resp, err
+	}
+
+	document, err := io.ReadAll(io.LimitReader(resp.Body, maxDocumentBytes))
+	if err := errors.Join(err, resp.Body.Close()); err != nil {
+		return nil, err
+	}
+	if !bytes.Contains(document, []byte("<Code>")) {
+		return nil, errForeignNotFound
+	}
+	resp.Body = io.NopCloser(bytes.NewReader(document))
+	return resp, nil
+}
+
 // temporary reports whether another attempt may succeed.
 func (s *s3) temporary(err error) bool {
 	r, ok := errors.AsType[minio.ErrorResponse](err)
 	if !ok {
 		_, badCertificate := errors.AsType[*tls.CertificateVerificationError](err)
-		return !badCertificate && !notTLS(err) && !errors.Is(err, ErrTooLarge) && !errors.Is(err, errKeyFile)
+		return !badCertificate && !notTLS(err) && !errors.Is(err, ErrTooLarge) && !errors.Is(err, errKeyFile) && !errors.Is(err, errEndlessListing)
 	}
 	switch r.Code {
 	case "RequestTimeout", "SlowDown", "BadDigest", "IncompleteBody", "OperationAborted":
@@ -72,6 +102,8 @@ func (s *s3) cause(r minio.ErrorResponse) string {
 	switch {
 	case r.Code == minio.NoSuchBucket:
 		return fmt.Sprintf("the bucket %q does not exist: create it, or check the URL, the endpoint and the bucket lookup", s.bucket)
+	case r.Code == "PathStyleDomainForbidden", r.Code == "SecondLevelDomainForbidden", says("virtual host"), says("virtual-host"):
+		return "the S3 server needs the bucket in the host name: set bucket_lookup: dns, or --bucket-lookup=dns"
 	case r.Code == "RequestTimeTooSkewed", says("date is too old"):
 		return "the clocks of this machine and the S3 server differ too much"
 	case r.Code == "InvalidAccessKeyId", says("no such key"):

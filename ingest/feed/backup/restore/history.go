@@ -63,5 +63,8 @@ func (c *Cluster) History(ctx context.Context, n int) ([]Summary, error) {
 	if err := g.Wait(); err != nil {
 		return nil, err
 	}
-	return slices.DeleteFunc(all, func(s Summary) bool { return errors.Is(s.Err, bucket.ErrNotFound) }), nil
+	wasPruned := func(s Summary) bool { // The newest backup never is.
+		return errors.Is(s.Err, bucket.ErrNotFound) && s.Key != entries[len(entries)-1].Key
+	}
+	return slices.DeleteFunc(all, wasPruned), nil
 }
