@@ -217,6 +217,9 @@ func (r *Ruler) serveGroups(w http.ResponseWriter, req *http.Request) {
 		err = sendList(w, groups, owner == allOwners || several)
 	}
 	if err != nil {
-		panic(http.ErrAbortHandler) // The client must not take a part of the list for all of it.
+		// The client must not take a part of the list for all of it, even if a proxy hides that the connection was cut.
+		_, _ = w.Write([]byte{0}) // No YAML has this byte.
+		_ = http.NewResponseController(w).Flush()
+		panic(http.ErrAbortHandler)
 	}
 }

@@ -67,16 +67,24 @@ func (a *API) federateTo(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// cutOff ends a response after an error. If nothing was sent yet, it returns the error. Otherwise it cuts the
-// connection, so that the client does not take the response for complete.
+// unparsable is neither a line of the text formats nor a delimited protobuf message.
+const unparsable = "\x02\xff\xff federation failed; see the log of the node\n"
+
+// cutOff ends a response after an error. If nothing was sent yet, it returns the error. Otherwise it sends something unparsable, since
+// a proxy that speaks HTTP/1.0 takes a closed connection for a normal end.
 func (a *API) cutOff(b *body, err error) error {
-	sent := b.sent
-	b.discard()
-	if sent {
-		a.opts.Logger.Error("federation was cut off", "err", err)
-		panic(http.ErrAbortHandler)
+	if !b.sent {
+		b.discard()
+		return err
 	}
-	return err
+	a.opts.Logger.Error("federation was cut off", "err", err)
+
+	response := http.NewResponseController(b.w)
+	b.buf = append(b.buf, unparsable...)
+	if b.close() == nil {
+		_ = response.Flush() // If that fails, the client is gone.
+	}
+	panic(http.ErrAbortHandler)
 }
 
 // familyBytes returns the memory for the messages of the largest metric family.

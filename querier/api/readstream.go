@@ -45,6 +45,18 @@ func (f *frameWriter) write(msg *prompb.ChunkedReadResponse) error {
 	return err
 }
 
+// breakOff sends a frame that lacks its last byte. Behind a proxy that speaks HTTP/1.0, a closed connection is a normal end, and
+// Prometheus takes it for one anywhere but within a payload.
+func (f *frameWriter) breakOff() {
+	const text = "remote read failed; see the log of the node"
+	frame := binary.AppendUvarint(nil, uint64(len(text)+1))
+	frame = binary.BigEndian.AppendUint32(frame, 0)
+
+	// If these fail, the client is gone.
+	_, _ = f.w.Write(append(frame, text...))
+	_ = http.NewResponseController(f.w).Flush()
+}
+
 // streamChunks responds with frames. An error after the first frame cuts the connection: if the response just ended, it
 // would look complete.
 func (a *API) streamChunks(ctx context.Context, w http.ResponseWriter, queries []*prompb.Query, external labels.Labels) error {
@@ -54,6 +66,7 @@ func (a *API) streamChunks(ctx context.Context, w http.ResponseWriter, queries [
 		if err := a.queryChunks(ctx, f, int64(i), q, external); err != nil {
 			if f.begun {
 				a.opts.Logger.Error("streamed remote read was cut off", "query", i, "err", err)
+				f.breakOff()
 				panic(http.ErrAbortHandler)
 			}
 			return err
