@@ -76,6 +76,8 @@ type upload struct {
 	path   string
 	format string
 	labels []string
+	// inParts sends it in several requests.
+	inParts bool
 }
 
 // contentType returns the type of the request. If it has no version, the server detects the format from the text.
@@ -136,6 +138,26 @@ func (u upload) request(ctx context.Context, t *target, body io.Reader, size int
 }
 
 func importFile(s streams, t *target, u upload) error {
+	err := uploadFile(s, t, u)
+	if info, statErr := os.Stat(u.path); errors.Is(err, errProxyLimit) && u.path != "-" && statErr == nil && info.Mode().IsRegular() {
+		u.inParts = true
+		return uploadFile(s, t, u)
+	}
+	return err
+}
+
+func (u upload) send(client *apiclient.Client, req *http.Request) (*apiclient.Response, error) {
+	if u.inParts {
+		return sendInParts(client, req)
+	}
+	resp, err := client.Send(req, apiclient.Limits{Timeout: apiclient.NoTimeout})
+	if exceedsProxyLimit(resp) {
+		return nil, errProxyLimit
+	}
+	return resp, err
+}
+
+func uploadFile(s streams, t *target, u upload) error {
 	file, err := textfile.Open(u.path)
 	if err != nil {
 		return fmt.Errorf("import: %w", err)
@@ -177,7 +199,7 @@ func importFile(s streams, t *target, u upload) error {
 	old := divertOld(req, client, u)
 
 	endBar := p.show(s.err)
-	resp, err := client.Send(req, apiclient.Limits{Timeout: apiclient.NoTimeout})
+	resp, err := u.send(client, req)
 	endBar()
 	if err != nil && resp != nil {
 		err = fmt.Errorf("read the answer: %w", err)
@@ -205,15 +227,17 @@ func importFile(s streams, t *target, u upload) error {
 
 // importCounts is the data of the server's response to an import.
 type importCounts struct {
-	Lines    int64  `json:"lines"`
-	Samples  int64  `json:"samples"`
-	Dropped  *int64 `json:"dropped"` // Release 0.4.0 omits it, and counts these samples as stored.
-	Rejected []struct {
-		ID      string `json:"id"`
-		Message string `json:"message"`
-		Samples int64  `json:"samples"`
-		First   string `json:"first"`
-	} `json:"rejected"`
+	Lines    int64             `json:"lines"`
+	Samples  int64             `json:"samples"`
+	Dropped  *int64            `json:"dropped"` // Release 0.4.0 omits it, and counts these samples as stored.
+	Rejected []importRejection `json:"rejected"`
+}
+
+type importRejection struct {
+	ID      string `json:"id"`
+	Message string `json:"message"`
+	Samples int64  `json:"samples"`
+	First   string `json:"first"`
 }
 
 // reportImport prints how many samples were stored and rejected, as text and as chunks, and fails if the server reports an error.
