@@ -34,8 +34,9 @@ type savedAddresses struct {
 
 func (c *Cluster) addressesPath() string { return c.opts.FS.PathJoin(c.opts.Dir, addressesFile) }
 
-// loadAddresses returns the addresses that the last run has saved. A node can start without them, so errors are only logged.
-func (c *Cluster) loadAddresses() gossip.Addresses {
+// loadAddresses returns the addresses that the last run has saved, and this node's own even if its flags have changed. A node can
+// start without them, so errors are only logged.
+func (c *Cluster) loadAddresses() (all gossip.Addresses, own netip.AddrPort) {
 	var saved savedAddresses
 	text, err := durable.Read(c.opts.FS, c.addressesPath(), maxAddressesBytes)
 	if err == nil {
@@ -44,8 +45,9 @@ func (c *Cluster) loadAddresses() gossip.Addresses {
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		c.opts.Logger.Warn("Could not read the saved addresses of the other nodes; using only --cluster.join", "file", c.addressesPath(), "err", err)
 	}
+	own = saved.Nodes[c.Self().String()].Gossip
 	if err != nil || saved.AdvertiseHost != c.opts.AdvertiseHost {
-		return nil
+		return nil, own
 	}
 
 	addresses := gossip.Addresses{}
@@ -54,7 +56,7 @@ func (c *Cluster) loadAddresses() gossip.Addresses {
 			addresses[id] = addr
 		}
 	}
-	return addresses
+	return addresses, own
 }
 
 // verifyByHandshake returns a function that checks whether a node is at an address: the handshake of a connection fails with any

@@ -16,6 +16,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/consensus"
 	"github.com/barograph-db/barograph/cluster/gossip"
+	"github.com/barograph-db/barograph/cluster/links"
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/storage/series"
@@ -39,6 +40,7 @@ type Cluster struct {
 	opts       Options
 	rpc        *rpc.Transport
 	pool       *gossip.Pool
+	links      *links.Monitor
 	group      *consensus.Group
 	register   *register
 	cache      placementCache
@@ -100,15 +102,19 @@ func New(opts Options) (*Cluster, error) {
 	}
 	listener, dial := c.rpc.Raw(raftKind)
 	_, port, _ := splitAddress(opts.RPCAddress) // Validate has checked it.
+	remembered, lastAddress := c.loadAddresses()
 	if c.pool, err = gossip.New(gossip.Options{
 		Cluster: opts.Name, Node: opts.Node.ID, Name: opts.Node.Name, Zone: opts.Node.Zone, Region: opts.Region,
 		Software: opts.Software, Weight: opts.Node.Weight,
 		Protocol: opts.Protocol, LowestProtocol: rpc.Supported.Lowest,
 		RPCAddr: net.JoinHostPort(opts.AdvertiseHost, strconv.Itoa(port)),
 		Listen:  opts.GossipAddress, Advertise: opts.AdvertiseHost, Join: opts.Join, Keys: keys,
-		Remembered: c.loadAddresses(), Verify: verifyByHandshake(dial),
+		Remembered: remembered, LastAddress: lastAddress, Verify: verifyByHandshake(dial),
 		Now: opts.Now, Network: opts.Network, Logger: opts.Logger, Registerer: opts.Registerer,
 	}); err != nil {
+		return nil, err
+	}
+	if c.links, err = c.newLinkMonitor(); err != nil {
 		return nil, err
 	}
 	if err = c.openPlacementCache(); err != nil {
@@ -300,6 +306,10 @@ func (c *Cluster) awaitPlace(ctx context.Context) error {
 		select {
 		case <-changed:
 		case <-patience.C:
+			if rest := time.Until(c.pool.DelayedUntil().Add(aloneAfter)); rest > 0 {
+				patience.Reset(rest)
+				continue
+			}
 			if alone = true; c.epoch() > 0 && !asked {
 				c.opts.Logger.Warn("No other node has answered with the current placement; continuing with the last known one", "epoch", c.epoch())
 			}
@@ -326,12 +336,13 @@ func (c *Cluster) Run(ctx context.Context) error {
 	words := c.start(ctx, cancel, c.pool.Run)
 	looks := c.start(ctx, cancel, c.runReconciler)
 	saver := c.start(ctx, cancel, c.saveAddresses)
+	prober := c.start(ctx, cancel, c.links.Run)
 
 	<-ctx.Done()
 	cause := context.Cause(ctx)
 	leaving, done := context.WithTimeout(context.WithoutCancel(ctx), leaveTimeout)
 	defer done()
-	err := looks.end()
+	err := errors.Join(looks.end(), prober.end())
 	if errors.Is(cause, context.Canceled) {
 		if leave := c.pool.Leave(leaving); leave != nil {
 			c.opts.Logger.Warn("Could not announce shutdown to the cluster", "err", leave)

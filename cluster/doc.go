@@ -5,6 +5,7 @@
 //	gossip      members, and values that they publish        hints
 //	consensus   the placement, replicated with Raft          decisions
 //	rpc         requests between nodes; Raft uses it too
+//	links       nodes that gossip, but fail to connect
 //	placement   which node holds which shard
 //
 // # Creating a cluster
@@ -22,7 +23,7 @@
 // find its samples for some shards only, and the others would be deleted.
 //
 // Each cluster has a random cluster ID. If two clusters were created with the same name, they never merge: nodes with
-// another cluster ID are not added, and both sides log it. In files, gossip keys and RPC names, the cluster ID has the
+// another cluster ID are refused, and both sides report it. In files, gossip keys and RPC names, the cluster ID has the
 // name "region". Everywhere else, a region is the value of --cluster.region.
 //
 // # Decisions

@@ -259,6 +259,7 @@ func (c *Cluster) brings() bool { return c.opts.HasSamples && c.latest().placeme
 // publishState publishes the cluster ID of the node, and the epoch that it follows.
 func (c *Cluster) publishState() {
 	clusterID := c.latest().clusterID
+	c.pool.SetClusterID(clusterID)
 	fact := binary.AppendUvarint(clusterID[:], c.cache.followed.Load())
 	if c.brings() {
 		fact = append(fact, bringsSamples)

@@ -387,7 +387,10 @@ func (c *Cluster) mayTakeIn(ctx context.Context, id, clusterID placement.NodeID)
 const askTime = 2 * time.Second
 
 // serveClusterID answers another node's mayTakeIn.
-func (c *Cluster) serveClusterID(context.Context, rpc.Identity, []byte) ([]byte, error) {
+func (c *Cluster) serveClusterID(_ context.Context, from rpc.Identity, _ []byte) ([]byte, error) {
+	if !slices.ContainsFunc(c.pool.Members(), func(m gossip.Member) bool { return m.ID == from.Node }) {
+		return nil, &rpc.Error{Code: rpc.Refused, Text: "its join addresses have not led it to this cluster"}
+	}
 	if c.brings() {
 		return nil, &rpc.Error{Code: rpc.Invalid, Text: "it has samples from before it joined a cluster"}
 	}

@@ -33,10 +33,14 @@ func (c *Cluster) Waits() string {
 	if c.isNew { // It may have fetched a placement, but has never been in one.
 		a.clusterID = placement.NodeID{}
 	}
-	return waiting{
+	why := waiting{
 		self: c.Self(), clusterID: a.clusterID, members: c.seen(c.pool.Members(), nil),
 		expect: c.opts.BootstrapExpect, join: c.opts.Join, unreached: c.pool.Unreached(),
 	}.String()
+	if obstacle := c.obstacle(); obstacle != "" {
+		return why + ". " + obstacle
+	}
+	return why
 }
 
 func (w waiting) String() string {
@@ -67,13 +71,13 @@ func (w waiting) String() string {
 			"Set it to the gossip addresses of all initial nodes, on each of them", expect-1, expect)
 	case len(others) == 0:
 		return "waiting for another node: none answers at the addresses of --cluster.join" + w.tried() +
-			". They must be gossip addresses of other nodes (--cluster.gossip-address, port 11015 by default)"
+			". They must be gossip addresses of other nodes (--cluster.gossip-address, port 11015 by default), which must have the same --cluster.name"
 	case len(founded) > 0 && own != nil && own.brings:
 		return "this node has samples from before it joined a cluster; to keep them it is not added. Move its data directory away, " +
 			"restart it, and then run barograph import with that directory"
 	case len(founded) > 0 && w.clusterID == placement.NodeID{}:
 		return "waiting for the leader to add this node to the cluster; it sees " + seen +
-			". If this takes more than a few seconds, run barograph cluster status against one of them"
+			". If this takes more than a few seconds, check that they can connect to its --cluster.rpc-address, and run barograph cluster status against one of them"
 	case len(founded) > 0:
 		return "waiting to be added again: the cluster removed this node while it was down"
 	case len(bringing) > 1:

@@ -19,9 +19,9 @@ func TestWaiting(t *testing.T) {
 		{waiting{expect: 3}, "waiting for 2 more nodes (--cluster.bootstrap-expect=3). This node does not search for others: it has no --cluster.join. " +
 			"Set it to the gossip addresses of all initial nodes, on each of them"},
 		{waiting{expect: 3, join: join, unreached: refused}, "waiting for another node: none answers at the addresses of --cluster.join " +
-			"(10.0.0.1:11015: connection refused; b: no such host). They must be gossip addresses of other nodes (--cluster.gossip-address, port 11015 by default)"},
+			"(10.0.0.1:11015: connection refused; b: no such host). They must be gossip addresses of other nodes (--cluster.gossip-address, port 11015 by default), which must have the same --cluster.name"},
 		{waiting{join: join}, "waiting for another node: none answers at the addresses of --cluster.join (a:11015; b:11015). " +
-			"They must be gossip addresses of other nodes (--cluster.gossip-address, port 11015 by default)"},
+			"They must be gossip addresses of other nodes (--cluster.gossip-address, port 11015 by default), which must have the same --cluster.name"},
 		{waiting{join: join, expect: 3, members: []member{alive(2)}}, "waiting for 1 more of the 3 nodes of --cluster.bootstrap-expect; it sees n2. " +
 			"Start them all at once: none becomes ready before. A Kubernetes StatefulSet requires podManagementPolicy: Parallel"},
 		{waiting{join: join, expect: 3, members: []member{alive(2), alive(3)}}, "waiting to form the cluster with n2, n3"},

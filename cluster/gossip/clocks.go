@@ -24,6 +24,9 @@ type clockProbe struct{ own, other wallclock.Reading }
 // NotifyPingComplete compares the clocks. The other node has sent its time about half a round trip ago.
 func (d delegate) NotifyPingComplete(other *memberlist.Node, rtt time.Duration, payload []byte) {
 	id, err := placement.ParseNodeID(other.Name)
+	d.p.mu.Lock()
+	delete(d.p.mu.tcpOnly, id)
+	d.p.mu.Unlock()
 	if err != nil || len(payload) != 8 || rtt > longestTrip {
 		return
 	}

@@ -48,9 +48,12 @@ func (d delegate) NotifyUpdate(n *memberlist.Node) { d.p.setMember(n, false) }
 // NotifyLeave marks a member as left or dead.
 func (d delegate) NotifyLeave(n *memberlist.Node) { d.p.setMember(n, true) }
 
-// NotifyMerge checks whether the other node knows this one at another address. It never returns an error: whether that
-// address belongs to another node, or was an earlier one of this node, is checked later.
+// NotifyMerge refuses to join another cluster. It also notes if the other node knows this one at another address. Whether that
+// belongs to another node, or was an earlier one of this node, is checked later.
 func (d delegate) NotifyMerge(nodes []*memberlist.Node) error {
+	if err := d.p.checkJoin(nodes); err != nil {
+		return err
+	}
 	for _, n := range nodes {
 		if n.State == memberlist.StateAlive || n.State == memberlist.StateSuspect {
 			d.p.noteRival(n)

@@ -15,8 +15,8 @@
 //
 // A node is identified by the ID in its data directory. Its address may change. Other nodes accept the new address once
 // they know that the node at the old one is dead; until then the node asks again. All packets and streams carry the
-// name of the cluster as memberlist's label, so two clusters never merge, whatever their nodes are told to join. There
-// may be 4096 members.
+// name of the cluster as memberlist's label, and the metadata has the cluster's ID (strangers.go). So two clusters never
+// merge, whatever their nodes are told to join. There may be 4096 members.
 //
 // A member is alive, dead or left. memberlist forgets dead nodes after half a minute. This package remembers them for a
 // day ([Options.ForgetDead]), and nodes that left for an hour. memberlist does not tell whether a node has left or
@@ -105,7 +105,7 @@
 // memberlist defines its own messages. This package adds the following, which docs/formats/gossip.md describes too:
 //
 //	metadata = | version u8 = 1 | protocol u8 | lowest u8 | uvarint weight | uvarint started, Unix ms |
-//	           | rpc address | name | zone | region | software | what later versions add |
+//	           | rpc address | name | zone | region | software | [cluster ID 16 bytes] | what later versions add |
 //	entries  = | version u8 = 1 | entry... |
 //	entry    = | node 16 bytes | uvarint version | text key | uvarint length | value |
 //	text     = | uvarint length | bytes |     and so are the five of the metadata
@@ -113,6 +113,7 @@
 // # Concurrency
 //
 // All methods of Pool may be called concurrently, also before Run and after it. Lock order: Pool.life, memberlist's
-// locks, the lock of the queue of entries, Pool.mu, extension.mu. While Pool.mu is held, only the logger is called. After Run has
+// locks, the lock of the queue of entries, Pool.mu, and then extension.mu or transport.mu.
+// While Pool.mu is held, only the logger is called. After Run has
 // returned, probes of memberlist may wait for an answer for up to 2.4 s more; they share nothing with other code.
 package gossip

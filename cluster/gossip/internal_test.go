@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/hex"
 	"fmt"
-	"net"
 	"net/netip"
 	"strings"
 	"testing"
@@ -34,9 +33,19 @@ func TestGoldenMetadata(t *testing.T) {
 	b, err := fullMetadata.encode()
 	require.NoError(t, err)
 	same(t, "metadata.v1", b)
-	got, err := decodeMetadata(append(b, "what later versions add"...))
+	got, err := decodeMetadata(b)
 	require.NoError(t, err)
 	require.Equal(t, fullMetadata, got)
+
+	member := fullMetadata
+	member.clusterID = node(7)
+	longer, err := member.encode()
+	require.NoError(t, err)
+	require.Equal(t, string(b)+string(member.clusterID[:]), string(longer))
+	got, err = decodeMetadata(append(longer, "what later versions add"...))
+	require.NoError(t, err)
+	require.Equal(t, member, got)
+
 	for i := range b {
 		_, err := decodeMetadata(b[:i])
 		require.Error(t, err)
@@ -223,25 +232,6 @@ func TestIsFirst(t *testing.T) {
 	require.False(t, (&rival{addr: b, started: 3}).isFirst(2, a))
 	require.True(t, (&rival{addr: a, started: 2}).isFirst(2, b))
 	require.False(t, (&rival{addr: b, started: 2}).isFirst(2, a))
-}
-
-func TestPreferred(t *testing.T) {
-	for want, addrs := range map[string][]string{
-		"10.1.2.3":    {"127.0.0.1/8", "203.0.113.7/24", "fd00::1/64", "10.1.2.3/16"},
-		"203.0.113.7": {"127.0.0.1/8", "fe80::1/64", "203.0.113.7/24"},
-		"fd00::1":     {"203.0.113.7/24", "fd00::1/64"},
-		"127.0.0.1":   {"::1/128", "127.0.0.1/8"},
-		"127.0.0.2":   {"127.0.0.2/8"},
-	} {
-		var list []net.Addr
-		for _, a := range addrs {
-			ip, network, err := net.ParseCIDR(a)
-			require.NoError(t, err)
-			list = append(list, &net.IPNet{IP: ip, Mask: network.Mask})
-		}
-		require.Equal(t, want, preferred(list).String())
-	}
-	require.Equal(t, "127.0.0.1", preferred(nil).String())
 }
 
 func TestOptions(t *testing.T) {

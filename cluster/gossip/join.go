@@ -35,6 +35,7 @@ func (p *Pool) keepJoining(ctx context.Context, list *memberlist.Memberlist) err
 			return err
 		}
 		s := p.situation(ctx, len(rivals) > 0)
+		p.noteSeeds(&s)
 		targets := s.targets(rand.Shuffle)
 		if p.join(ctx, list, targets) {
 			failures = 0
@@ -166,7 +167,11 @@ func (p *Pool) join(ctx context.Context, list *memberlist.Memberlist, targets []
 			if ctx.Err() != nil {
 				return nil
 			}
-			if _, err := list.Join([]string{addr.String()}); err != nil {
+			err := p.transport.joining(addr.String(), func() error {
+				_, err := list.Join([]string{addr.String()})
+				return err
+			})
+			if err != nil {
 				p.metrics.joins[0].Inc()
 				p.noteUnreached(addr.String(), err)
 				if words, ok := mismatch(err.Error()); ok {

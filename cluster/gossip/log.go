@@ -21,8 +21,8 @@ const (
 
 // newMemberlistLogger passes memberlist's messages to l. Its errors become warnings, since they are about unreachable
 // peers. If a member dies because of that, Pool logs it.
-func newMemberlistLogger(l *slog.Logger, keyMismatches prometheus.Counter) *log.Logger {
-	w := &logWriter{log: l, keyMismatches: keyMismatches}
+func newMemberlistLogger(l *slog.Logger, keyMismatches prometheus.Counter, observe func(message string)) *log.Logger {
+	w := &logWriter{log: l, keyMismatches: keyMismatches, observe: observe}
 	w.mu.said = map[string]said{}
 	return log.New(w, "", 0)
 }
@@ -30,6 +30,7 @@ func newMemberlistLogger(l *slog.Logger, keyMismatches prometheus.Counter) *log.
 type logWriter struct {
 	log           *slog.Logger
 	keyMismatches prometheus.Counter
+	observe       func(message string)
 	mu            struct {
 		sync.Mutex
 		said map[string]said // by the constant part of a warning
@@ -50,7 +51,9 @@ func (w *logWriter) Write(line []byte) (int, error) {
 		text = text[i+1:]
 	}
 	message := string(bytes.TrimPrefix(bytes.TrimSpace(text), []byte("memberlist: ")))
-	if level == slog.LevelDebug {
+	w.observe(message)
+	isRefusal := strings.Contains(message, errStranger.Error()) || strings.Contains(message, errUnreported.Error())
+	if level == slog.LevelDebug || isRefusal { // A stranger is logged once.
 		w.log.Debug("gossip", "message", message)
 		return len(line), nil
 	}

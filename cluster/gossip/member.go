@@ -2,6 +2,7 @@ package gossip
 
 import (
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -45,6 +46,8 @@ type Member struct {
 	State                        State
 	Since                        time.Time // When this node noticed the state.
 	Started                      time.Time // Start of its process, by its own clock.
+	// ClusterID is zero if the node has not found its cluster yet, or runs a release before 0.7.0.
+	ClusterID placement.NodeID
 }
 
 // Limits of members.
@@ -66,7 +69,7 @@ func parseMember(n *memberlist.Node) (Member, error) {
 	}
 	return Member{
 		ID: id, Name: meta.name, Zone: meta.zone, Region: meta.region, Software: meta.software,
-		RPCAddr: meta.rpcAddr, GossipAddr: addrOf(n).String(),
+		RPCAddr: meta.rpcAddr, GossipAddr: addrOf(n).String(), ClusterID: meta.clusterID,
 		Weight: meta.weight, Protocol: meta.protocol, LowestProtocol: meta.lowest, Started: time.UnixMilli(int64(meta.started)),
 	}, nil
 }
@@ -97,6 +100,9 @@ func (p *Pool) setMember(n *memberlist.Node, gone bool) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if p.isStrangerLocked(m) {
+		return
+	}
 	if gone {
 		m.State = Dead
 		if p.hasLeftLocked(m) {
@@ -112,6 +118,9 @@ func (p *Pool) putMemberLocked(m Member) {
 	if last.State == Dead && m.State == Alive && last.Started.Equal(m.Started) && time.Since(last.Since) < maxExtension {
 		p.extension.falseDeath(time.Now())
 		p.metrics.falseDeaths.Inc()
+	}
+	if last.State == Dead && m.State == Alive && m.GossipAddr == p.mu.self.String() {
+		p.mu.sharer = m.ID
 	}
 	if known && last.State == m.State {
 		m.Since = last.Since
@@ -145,12 +154,14 @@ func (p *Pool) admit(n *memberlist.Node) error {
 	if err == nil {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		if _, known := p.mu.members[m.ID]; known || len(p.mu.members) < maxMembers {
-			return nil
+		err = p.checkClusterLocked(m)
+		if _, known := p.mu.members[m.ID]; !known && len(p.mu.members) >= maxMembers {
+			err = fmt.Errorf("there are %d members already", maxMembers)
 		}
-		err = fmt.Errorf("there are %d members already", maxMembers)
 	}
-	p.metrics.strangers.Inc()
+	if err != nil {
+		p.metrics.strangers.Inc()
+	}
 	return err
 }
 
@@ -162,11 +173,13 @@ func (p *Pool) forgetGone(now time.Time) {
 		gone := now.Sub(m.Since)
 		if m.State == Dead && gone > p.opts.ForgetDead || m.State == Left && gone > keepLeft {
 			delete(p.mu.members, id)
+			delete(p.mu.tcpOnly, id)
 			p.mu.entries.forget(id)
 			p.countLocked()
 			p.notify()
 		}
 	}
+	maps.DeleteFunc(p.mu.strangers, func(_ placement.NodeID, m Member) bool { return now.Sub(m.Since) > p.opts.ForgetDead })
 	for id, since := range p.mu.unmet {
 		if now.Sub(since) > p.opts.ForgetDead {
 			delete(p.mu.unmet, id)

@@ -7,6 +7,8 @@ import (
 	"math"
 
 	"github.com/hashicorp/memberlist"
+
+	"github.com/barograph-db/barograph/cluster/placement"
 )
 
 const metadataVersion = 1
@@ -19,6 +21,8 @@ type metadata struct {
 	started  uint64 // When the process joined first, in Unix ms. Of two nodes with the same ID, the later one stops.
 
 	rpcAddr, name, zone, region, software string
+
+	clusterID placement.NodeID // zero if it is unknown
 }
 
 func (m *metadata) texts() []*string {
@@ -37,6 +41,9 @@ func (m *metadata) encode() ([]byte, error) {
 	if len(b) > memberlist.MetaMaxSize {
 		return nil, fmt.Errorf("the metadata of the node (name, zone, region, RPC address, version) has %d bytes: must be up to %d",
 			len(b), memberlist.MetaMaxSize)
+	}
+	if m.clusterID != noCluster && len(b)+len(m.clusterID) <= memberlist.MetaMaxSize {
+		b = append(b, m.clusterID[:]...)
 	}
 	return b, nil
 }
@@ -66,6 +73,9 @@ func decodeMetadata(b []byte) (m metadata, err error) {
 			return metadata{}, err
 		}
 		*s = string(text)
+	}
+	if len(b) >= len(m.clusterID) {
+		m.clusterID = placement.NodeID(b)
 	}
 	return m, nil
 }

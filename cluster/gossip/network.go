@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"slices"
 )
 
 // Network carries gossip. The default is the machine's network; tests use a simnet.Host.
@@ -86,39 +85,11 @@ func (o *Options) advertised(ctx context.Context, local net.Addr) (netip.AddrPor
 	}
 	ip := at.Addr().Unmap()
 	if ip.IsUnspecified() {
-		addrs, err := net.InterfaceAddrs()
+		addrs, err := localAddresses()
 		if err != nil {
 			return netip.AddrPort{}, fmt.Errorf("find an address to advertise: %w", err)
 		}
-		ip = preferred(addrs)
+		ip = preferred(addrs, o.LastAddress.Addr())
 	}
 	return netip.AddrPortFrom(ip, at.Port()), nil
-}
-
-// preferred chooses one of the machine's addresses: preferably a private one, then another global one, then loopback;
-// IPv4 before IPv6.
-func preferred(addrs []net.Addr) netip.Addr {
-	rank := func(ip netip.Addr) (r int) {
-		switch {
-		case ip.IsPrivate():
-		case ip.IsGlobalUnicast():
-			r = 2
-		default:
-			r = 4
-		}
-		if !ip.Is4() {
-			r++
-		}
-		return r
-	}
-	var usable []netip.Addr
-	for _, a := range addrs {
-		if p, err := netip.ParsePrefix(a.String()); err == nil && !p.Addr().IsLinkLocalUnicast() {
-			usable = append(usable, p.Addr().Unmap())
-		}
-	}
-	if len(usable) == 0 {
-		return netip.AddrFrom4([4]byte{127, 0, 0, 1})
-	}
-	return slices.MinFunc(usable, func(a, b netip.Addr) int { return rank(a) - rank(b) })
 }

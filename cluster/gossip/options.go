@@ -38,8 +38,10 @@ type Options struct {
 	// Listen is the address (HOST:PORT) for TCP and UDP; by default port 11015 of all addresses.
 	Listen string
 	// Advertise is the name or IP address at which the others reach this node. The default is the host in Listen, or
-	// else the first private address of the machine.
+	// else LastAddress while the machine has it, or else another of its addresses.
 	Advertise string
+	// LastAddress is what this node advertised in its last run. Optional.
+	LastAddress netip.AddrPort
 	// Join has gossip addresses of some other nodes, up to 64: HOST:PORT or dns+NAME[:PORT]. Names are resolved at each
 	// attempt. Without any, the node waits until others join it.
 	Join []string

@@ -44,7 +44,12 @@ type Pool struct {
 	queue   memberlist.TransmitLimitedQueue
 	alive   atomic.Int64 // Number of living members. The queue reads it under its lock, where p.mu must not be locked.
 
+	affiliated chan struct{} // Signals that the cluster ID has changed.
+	suspects   chan Member   // that may not hear of their suspicion by UDP
+	startsAt   atomic.Pointer[time.Time]
+
 	extension extension
+	transport *transport // Set before memberlist starts.
 
 	// life is held while memberlist leaves or shuts down, since it can't do both at the same time.
 	life struct {
@@ -68,6 +73,13 @@ type Pool struct {
 		// unreached has the addresses that did not answer in the last round of joining, and trying those of the current
 		// round.
 		unreached, trying []Unreached
+
+		affiliation affiliation
+		strangers   map[placement.NodeID]Member // Since is when each was last refused.
+		// sharer is a node with this one's address that has refuted its death, and so is not a predecessor.
+		sharer placement.NodeID
+		// tcpOnly counts the probes in a row that have succeeded only over TCP.
+		tcpOnly map[placement.NodeID]int
 	}
 }
 
@@ -80,6 +92,7 @@ func New(opts Options) (*Pool, error) {
 	p := &Pool{
 		opts: opts, log: opts.Logger, metrics: newMetrics(opts.Registerer),
 		changed: make(chan struct{}, 1), rivals: make(chan struct{}, 1), bulky: make(chan struct{}, 1),
+		affiliated: make(chan struct{}, 1), suspects: make(chan Member, maxSuspects),
 		meta: metadata{
 			protocol: opts.Protocol, lowest: opts.LowestProtocol, weight: opts.Weight, rpcAddr: opts.RPCAddr,
 			name: opts.Name, zone: opts.Zone, region: opts.Region, software: opts.Software,
@@ -106,6 +119,8 @@ func New(opts Options) (*Pool, error) {
 	p.queue.RetransmitMult = retransmitMult
 	p.queue.NumNodes = func() int { return int(p.alive.Load()) }
 	p.mu.members = map[placement.NodeID]Member{}
+	p.mu.strangers = map[placement.NodeID]Member{}
+	p.mu.tcpOnly = map[placement.NodeID]int{}
 	p.mu.clocks = map[placement.NodeID]clockProbe{}
 	p.mu.entries = newEntryTable(opts.Node)
 	p.mu.unmet = map[placement.NodeID]time.Time{}
@@ -119,10 +134,12 @@ func New(opts Options) (*Pool, error) {
 // once.
 func (p *Pool) Run(ctx context.Context) error {
 	p.resolveSelf(ctx)
+	p.vacateLastAddress(ctx)
 	t, err := newTransport(ctx, &p.opts, p.metrics, &p.extension)
 	if err != nil {
 		return fmt.Errorf("gossip: %w", err)
 	}
+	p.transport = t
 	p.setSelf(t.self)
 	list, err := p.start(t)
 	if err != nil {
@@ -132,10 +149,15 @@ func (p *Pool) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return p.keepJoining(ctx, list) })
 	g.Go(func() error { return p.relay(ctx, list) })
-	g.Go(func() error {
-		p.rejoin(ctx, list)
-		return nil
-	})
+
+	var others sync.WaitGroup
+	defer others.Wait()
+	others.Go(func() { p.rejoin(ctx, list) })
+	others.Go(func() { p.announceAffiliation(ctx, list) })
+	for range maxSuspects {
+		others.Go(func() { p.letSuspectsRefute(ctx, list) })
+	}
+
 	g.Go(func() error {
 		<-ctx.Done()
 		p.stop(list) // The other goroutines wait for calls that this ends.
@@ -168,7 +190,7 @@ func (p *Pool) start(t *transport) (*memberlist.Memberlist, error) {
 	c.TCPTimeout = streamTimeout
 	c.DeadNodeReclaimTime = reclaimAddress
 	c.EnableCompression = false // LZW costs more than it saves with packets this small.
-	c.Logger = newMemberlistLogger(p.log, p.metrics.keyMismatches)
+	c.Logger = newMemberlistLogger(p.log, p.metrics.keyMismatches, p.observeLog)
 	d := delegate{p}
 	c.Delegate, c.Events, c.Alive, c.Merge, c.Conflict, c.Ping = d, d, d, d, d, d
 	c.Keyring = &p.keys.ring // Without keys there is no encryption.
@@ -231,7 +253,12 @@ func (p *Pool) notify() {
 
 // encodedMetadata returns the encoded metadata of this node.
 func (p *Pool) encodedMetadata() []byte {
-	b, err := p.meta.encode()
+	meta := p.meta
+	p.mu.Lock()
+	meta.clusterID = p.mu.affiliation.id
+	p.mu.Unlock()
+
+	b, err := meta.encode()
 	if err != nil {
 		panic(fmt.Sprintf("gossip: metadata that were checked: %v", err))
 	}

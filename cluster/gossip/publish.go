@@ -94,6 +94,8 @@ func (p *Pool) hearOfLocked(f *Entry, now time.Time) bool {
 	_, known := p.mu.unmet[f.Node]
 	switch {
 	case f.Node == p.opts.Node:
+	case p.mu.strangers[f.Node].ID == f.Node:
+		return false
 	case f.Key == leavingKey:
 		delete(p.mu.unmet, f.Node)
 		p.mu.entries.forget(f.Node)
@@ -106,12 +108,14 @@ func (p *Pool) hearOfLocked(f *Entry, now time.Time) bool {
 	return true
 }
 
-// broadcastEntry passes an entry on: in the next packets, or in streams to some members if it is too large for a packet. Exchanges
-// of states have all entries anyway.
+// broadcastEntry passes an entry on: in the next packets, or in streams to some members if it is too large for a packet or
+// UDP is blocked. Exchanges of states have all entries anyway.
 func (p *Pool) broadcastEntry(f Entry) {
-	if b := encodeEntry(&f); len(b) <= maxPacketEntry {
+	b := encodeEntry(&f)
+	if len(b) <= maxPacketEntry {
 		p.queue.QueueBroadcast(broadcast{name: string(f.Node[:]) + f.Key, message: b})
-	} else {
+	}
+	if len(b) > maxPacketEntry || len(p.withoutUDP()) > 0 {
 		p.enqueue(f)
 	}
 }

@@ -4,7 +4,9 @@ import (
 	"context"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -35,6 +37,7 @@ type transport struct {
 	mu struct {
 		sync.Mutex
 		streams map[*stream]struct{}
+		joining map[string]bool // whether each address that is being joined has answered
 	}
 }
 
@@ -42,6 +45,9 @@ type transport struct {
 type stream struct {
 	net.Conn
 	t *transport
+	// dialled is the address that this node has dialled, if it has. isAnswered is set once a byte has arrived.
+	dialled    string
+	isAnswered atomic.Bool
 }
 
 func newTransport(ctx context.Context, o *Options, m *metrics, e *extension) (*transport, error) {
@@ -50,6 +56,7 @@ func newTransport(ctx context.Context, o *Options, m *metrics, e *extension) (*t
 		packetCh: make(chan *memberlist.Packet), streamCh: make(chan net.Conn),
 	}
 	t.mu.streams = map[*stream]struct{}{}
+	t.mu.joining = map[string]bool{}
 	var err error
 	if t.listener, t.packets, err = listenBoth(ctx, o.Network, o.Listen); err != nil {
 		return nil, err
@@ -76,7 +83,7 @@ func (t *transport) accept() {
 			continue
 		}
 		select {
-		case t.streamCh <- t.track(c):
+		case t.streamCh <- t.track(c, ""):
 		case <-t.ctx.Done():
 			c.Close()
 		}
@@ -110,8 +117,8 @@ func (t *transport) pause() {
 }
 
 // track returns a stream for a connection. After Shutdown it closes the connection.
-func (t *transport) track(c net.Conn) net.Conn {
-	s := &stream{c, t}
+func (t *transport) track(c net.Conn, dialled string) net.Conn {
+	s := &stream{Conn: c, t: t, dialled: dialled}
 	t.metrics.streams.Inc()
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -122,9 +129,33 @@ func (t *transport) track(c net.Conn) net.Conn {
 	return s
 }
 
+// isAnswering reports whether this node is just handling an answer from one of the addresses. memberlist does not say from where a
+// state has come, but merges it right after it has closed the stream.
+func (t *transport) isAnswering(addrs []netip.AddrPort) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return slices.ContainsFunc(addrs, func(a netip.AddrPort) bool { return t.mu.joining[a.String()] })
+}
+
+// joining calls join, during which an answer from the address counts for isAnswering.
+func (t *transport) joining(addr string, join func() error) error {
+	t.mu.Lock()
+	t.mu.joining[addr] = false
+	t.mu.Unlock()
+	defer func() {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		delete(t.mu.joining, addr)
+	}()
+	return join()
+}
+
 func (s *stream) Read(p []byte) (int, error) {
 	n, err := s.Conn.Read(p)
 	s.t.metrics.streamBytes.in(n)
+	if n > 0 {
+		s.isAnswered.Store(true)
+	}
 	return n, err
 }
 
@@ -137,6 +168,9 @@ func (s *stream) Write(p []byte) (int, error) {
 func (s *stream) Close() error {
 	s.t.mu.Lock()
 	delete(s.t.mu.streams, s)
+	if _, ok := s.t.mu.joining[s.dialled]; ok && s.isAnswered.Load() {
+		s.t.mu.joining[s.dialled] = true
+	}
 	s.t.mu.Unlock()
 	return s.Conn.Close()
 }
@@ -173,7 +207,7 @@ func (t *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, e
 		return nil, err
 	}
 	late := max(-timeout, 0) // If this node was delayed, the probe's time may have been over before the dial.
-	return &dialled{Conn: t.track(c), extension: t.extension, extra: late + extra, begin: begin}, nil
+	return &dialled{Conn: t.track(c, addr), extension: t.extension, extra: late + extra, begin: begin}, nil
 }
 
 // dialled is a stream that this node has dialled. memberlist uses it from one goroutine.

@@ -58,6 +58,7 @@ const (
 	RuleFileVotes   = Release070 // the gossip key rules.files, which only the node that publishes it must support
 	CheapRules      = Release070 // Requests say whether they come from a cheap rule group.
 	ChangesByMetric = Release070 // Requests for changes name the metrics of the query.
+	LinkProbes      = Release070 // the gossip key links and the connections of kind probe, which only those nodes must support
 	Bands           = Release070 // parts that are ordered by bands of shards, and have widened histograms
 
 	// Recorded is the first version that is committed to Raft, and Inferred the last one that takes effect without that.

@@ -105,6 +105,7 @@ func (l *link) fail(why loss, err *Error) {
 	l.mu.Unlock()
 	if why != notLost {
 		l.t.metrics.lost[why].Inc()
+		l.t.noteFailed(l.peer.Node)
 		l.t.opts.Logger.Warn("Lost the connection to a node", "peer", l.peer.String(), "class", l.class.String(), "streams", len(streams), "err", err.Text)
 	}
 	l.dead.Store(true)

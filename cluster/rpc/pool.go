@@ -177,6 +177,7 @@ func (p *pool) tried(to Peer, err *Error) {
 		peer.failures, peer.until, peer.last = 0, time.Time{}, nil
 		return
 	}
+	p.t.noteFailed(to.ID)
 	peer.failures++
 	peer.until, peer.last = time.Now().Add(dialBackoff(p.t.opts.MaxBackoff).Delay(peer.failures)), err
 }

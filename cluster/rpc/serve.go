@@ -47,6 +47,10 @@ func (t *Transport) receive(ctx context.Context, c *conn) {
 		_ = c.Close()
 		return
 	}
+	if h.purpose == purposeRaw && h.kind == probeKind {
+		t.serveProbe(ctx, c)
+		return
+	}
 	t.pool.alive(h.from.Node)
 	if h.purpose == purposeRaw {
 		t.kinds[h.kind].give(c)
@@ -121,7 +125,7 @@ func (t *Transport) judgePurpose(h *hello) (refusal, string) {
 	if h.purpose != purposeRaw {
 		return refusedKind, fmt.Sprintf("it knows no connections for purpose %d", h.purpose)
 	}
-	if l := t.kinds[h.kind]; l == nil || l.isClosed() {
+	if l := t.kinds[h.kind]; h.kind != probeKind && (l == nil || l.isClosed()) {
 		return refusedKind, fmt.Sprintf("the node accepts no connections of kind %q", h.kind)
 	}
 	return welcome, ""

@@ -31,6 +31,11 @@ type Transport struct {
 	serving  sync.WaitGroup // goroutines of accepted connections
 	buffers  buffers
 
+	failedPeers struct {
+		sync.Mutex
+		ids map[placement.NodeID]bool
+	}
+
 	listening chan struct{} // closed when addr is set, or Run has ended
 	addr      net.Addr
 	life      struct {
@@ -54,6 +59,7 @@ func New(opts Options) (*Transport, error) {
 		methods: map[string]*method{}, kinds: map[string]*rawListener{},
 		listening: make(chan struct{}),
 	}
+	t.failedPeers.ids = map[placement.NodeID]bool{}
 	t.pool.t = t
 	t.pool.mu.peers = map[placement.NodeID]*peerLinks{}
 	return t, nil

@@ -15,6 +15,7 @@ import (
 // pipe is one direction of a connection. The network's lock guards it.
 type pipe struct {
 	link    *link
+	port    uint16       // of the receiver
 	arrived bytes.Buffer // Bytes that can be read.
 	end     error        // Error after these bytes: io.EOF or a reset.
 	flight  []segment    // Segments in transit, in the order of their arrival.
@@ -36,6 +37,11 @@ func newPipe(n *Network, l *link) *pipe {
 	return p
 }
 
+// passes reports whether a segment can arrive now. One that can't is retransmitted, and holds up all later ones.
+func (p *pipe) passes(data []byte) bool {
+	return !p.link.cut && !p.link.firewall.closes(p.port) && p.link.firewall.fits(data)
+}
+
 // send sends a segment. It copies the data.
 func (p *pipe) send(now time.Time, data []byte, end error) {
 	at := now.Add(p.link.delay())
@@ -43,7 +49,7 @@ func (p *pipe) send(now time.Time, data []byte, end error) {
 		at = p.flight[last].at
 	}
 	p.unread += len(data)
-	if len(p.flight) == 0 && !p.link.cut && !at.After(now) {
+	if len(p.flight) == 0 && p.passes(data) && !at.After(now) {
 		p.arrived.Write(data)
 		p.end = end
 	} else {
@@ -54,10 +60,7 @@ func (p *pipe) send(now time.Time, data []byte, end error) {
 
 // settle moves segments that have arrived by now to the readable bytes.
 func (p *pipe) settle(now time.Time) {
-	if p.link.cut {
-		return
-	}
-	for len(p.flight) > 0 && !p.flight[0].at.After(now) {
+	for len(p.flight) > 0 && p.passes(p.flight[0].data) && !p.flight[0].at.After(now) {
 		p.arrived.Write(p.flight[0].data)
 		p.end = p.flight[0].end
 		p.flight = p.flight[1:]
@@ -66,7 +69,7 @@ func (p *pipe) settle(now time.Time) {
 
 // next returns when the next segment arrives, or zero if there is none.
 func (p *pipe) next() time.Time {
-	if p.link.cut || len(p.flight) == 0 {
+	if len(p.flight) == 0 || !p.passes(p.flight[0].data) {
 		return time.Time{}
 	}
 	return p.flight[0].at

@@ -41,6 +41,27 @@ func (n *Network) Block(from, to string) (unblock func()) {
 	}
 }
 
+// Firewall says what is silently dropped on the way from one host to another.
+type Firewall struct {
+	// Port is a TCP port of the receiver, or 0.
+	Port uint16
+	UDP  bool
+	// MTU is the size of the largest packet, and of the largest write to a stream, that gets through. 0 is no limit.
+	MTU int
+}
+
+func (f Firewall) closes(port uint16) bool { return f.Port != 0 && f.Port == port }
+
+func (f Firewall) fits(data []byte) bool { return f.MTU == 0 || len(data) <= f.MTU }
+
+// Filter replaces the firewall from one host to another.
+func (n *Network) Filter(from, to string, f Firewall) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.linkLocked(from, to).firewall = f
+	n.wakeAllLocked()
+}
+
 // Partition cuts all links between hosts of different groups in both directions, and heals all others. Hosts in no
 // group keep all their links.
 func (n *Network) Partition(groups ...[]string) {

@@ -144,7 +144,7 @@ func (h *Host) dialLocked(ctx context.Context, addr string) (*conn, error) {
 			return nil, h.killed
 		case ctx.Err() != nil:
 			return nil, ctx.Err()
-		case h.paused || there.cut || back.cut || there.blocked:
+		case h.paused || there.cut || back.cut || there.blocked || there.firewall.closes(port):
 			due = time.Time{} // A lost handshake starts again.
 			continue
 		case due.IsZero():

@@ -21,6 +21,7 @@ func (l *listener) connectLocked(from *Host, there, back *link) (*conn, error) {
 		return nil, err
 	}
 	out, in := newPipe(n, there), newPipe(n, back)
+	out.port, in.port = l.port, port
 	near := &conn{host: from, local: from.tcpAddr(port), remote: l.host.tcpAddr(l.port), in: in, out: out}
 	far := &conn{host: l.host, local: near.remote, remote: near.local, in: out, out: in}
 	n.mu.conns[near], n.mu.conns[far] = struct{}{}, struct{}{}

@@ -43,8 +43,9 @@ type link struct {
 	settings
 	cut bool
 	// blocked is set if no connection can be opened in this direction.
-	blocked bool
-	rng     *rand.Rand
+	blocked  bool
+	firewall Firewall
+	rng      *rand.Rand
 }
 
 type settings struct {

@@ -51,7 +51,7 @@ func (c *packetConn) WriteTo(p []byte, addr net.Addr) (int, error) {
 	c.host.traffic.PacketBytes += uint64(len(p))
 	l := n.linkLocked(c.host.name, name)
 	lost, at := l.rng.Float64() < l.loss, time.Now().Add(l.delay())
-	if peer := n.mu.hosts[name]; peer != nil && !lost && !l.cut {
+	if peer := n.mu.hosts[name]; peer != nil && !lost && !l.cut && !l.firewall.UDP && l.firewall.fits(p) {
 		if to := peer.sockets[port]; to != nil {
 			to.receiveLocked(packet{at, c.udpAddr(), slices.Clone(p)})
 		}

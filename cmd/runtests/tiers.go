@@ -66,7 +66,7 @@ var fullTests = []choice{
 	{dir: distDir, tests: "Test.*", mode: dist, args: "-barograph=../../bin/barograph", replaces: true},
 
 	{dir: nodeDir, tests: "TestSimulation|TestFaultsInTwoZones|TestTargetsUnderFaults|TestPushesUnderFaults", mode: invariants, args: "-sim.first=SEED"},
-	{dir: nodeDir, tests: "TestLargeCluster|TestRemovedSeries|TestPager", mode: invariants, args: "-sim.first=SEED"},
+	{dir: nodeDir, tests: "TestLargeCluster|TestRemovedSeries|TestPager|TestBrokenLinks", mode: invariants, args: "-sim.first=SEED"},
 	{dir: nodeDir, tests: "TestTwoSites|TestActiveSites|TestCutOffSites", mode: invariants, args: "-sim.seed=SEED"},
 	{dir: nodeDir, tests: "TestSimulatedCopy", mode: invariants, args: "-sim.copy=SEED"},
 	{dir: nodeDir, tests: "TestMonthOfOperations", mode: invariants, args: "-month.fresh=2 -sim.first=SEED"},

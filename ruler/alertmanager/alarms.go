@@ -61,6 +61,7 @@ func (a *Alertmanager) causes() map[alarmKey]cause {
 	if a.attached.Load() {
 		alarms, hasPair = a.cluster.Alarms, a.cluster.Pair != nil
 		_, hasLeader = a.cluster.Peers.Leader()
+		hasLeader = hasLeader || a.cluster.Disconnected != nil && a.cluster.Disconnected()
 	}
 	if alarms == nil {
 		return causes

@@ -92,6 +92,8 @@ type Cluster struct {
 	Alerting func(*ledger.Group) []ruler.Alerting
 	// Fit reports whether this node is a good dispatcher: it is not about to leave, its disk is healthy, and its clock is right.
 	Fit func() bool
+	// Disconnected reports whether the other nodes go on without this one, which may then know no leader. It may be nil.
+	Disconnected func() bool
 	// Alarms returns the problems that may keep rules from firing, and that this node is to announce.
 	Alarms func() []Alarm
 	// RoleChanged reports whether the node is stopping to start again in another role.

@@ -198,7 +198,7 @@ func (c *Flags) Register(cmd *kingpin.CmdClause) {
 		BoolVar(&c.Web.EnableAdminAPI)
 	cmd.Flag("web.route-prefix", "Path prefix under which all endpoints are served, in addition to / and /prometheus. Default: the path of --web.external-url.").
 		PlaceHolder("PATH").StringVar(&c.Web.RoutePrefix)
-	cmd.Flag("web.external-url", "URL at which users reach the node, for links in alerts. Default: derived from the node's name and port.").
+	cmd.Flag("web.external-url", "URL at which users reach the node, for links in alerts and the web UI behind a proxy. Default: derived from the node's name and port.").
 		PlaceHolder("URL").StringVar(&c.Web.ExternalURL)
 
 	cmd.Flag("push.listen-address", "Address of an additional, Pushgateway-compatible port. Can be repeated, and an empty value disables it. Default: port 9091 on each host in --web.listen-address, if a scrape job targets that port on this machine.").
@@ -215,7 +215,7 @@ func (c *Flags) Register(cmd *kingpin.CmdClause) {
 		Default(":11015").StringVar(&c.Cluster.GossipAddress)
 	cmd.Flag("cluster.rpc-address", "Address to listen on for writes, queries and Raft traffic from other nodes.").
 		Default(":11014").StringVar(&c.Cluster.RPCAddress)
-	cmd.Flag("cluster.advertise-host", "Host at which other nodes reach this one. Default: the host of the gossip address, or a private address of the machine.").
+	cmd.Flag("cluster.advertise-host", "Host at which other nodes reach this one. Default: the host of the gossip address, else the address of the last run, else a private address of the machine.").
 		PlaceHolder("HOST").StringVar(&c.Cluster.AdvertiseHost)
 	cmd.Flag("cluster.region", "Region (data centre) that the node runs in.").
 		Default("default").StringVar(&c.Cluster.Region)

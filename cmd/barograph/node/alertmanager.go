@@ -60,7 +60,8 @@ func (s *stack) openAlertmanager(c *scope) error {
 		Fit: func() bool {
 			return slices.ContainsFunc(s.ruleMembers(), func(m assign.Member) bool { return m.ID == s.peers.Self().String() && m.Alive && !m.Stalled })
 		},
-		RoleChanged: func() bool { return errors.Is(context.Cause(c.shutdown), ErrRestart) },
+		Disconnected: s.fitness.Disconnected,
+		RoleChanged:  func() bool { return errors.Is(context.Cause(c.shutdown), ErrRestart) },
 		Account: func(ctx context.Context, alerts bool) (func(int64) error, func()) {
 			_, account := s.engine.Account(querier.AskedBy(ctx, querier.Asker{Rule: alerts}))
 			return func(n int64) error { return limitError(account.Take(n, "alerts and silences")) }, account.Close

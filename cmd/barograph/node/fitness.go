@@ -25,7 +25,8 @@ func (n *Node) newFitness() {
 
 func (n *Node) shareFitness(c *cluster.Cluster) error {
 	return n.fitness.Join(fitness.Cluster{
-		Peers: c, Raft: c.Group(), Reports: func(id placement.NodeID) bool { return c.Supports(id, protocol.Release060) },
+		Peers: c, Raft: c.Group(), Yielding: c.Links().Yielding,
+		Reports: func(id placement.NodeID) bool { return c.Supports(id, protocol.Release060) },
 	})
 }
 

@@ -16,7 +16,7 @@ func healthy(w http.ResponseWriter, _ *http.Request) {
 
 // ready answers 200 while the node accepts writes and queries. With whole=true the node must also have complete
 // replicas, so that another node may be stopped. caught_up=true is the same for startup probes, except that it does not
-// wait for a node that is down, and ignores that this one is unfit.
+// wait for a node that is down, and ignores that this one is unfit. connected=true also requires a write quorum.
 func (n *Node) ready(w http.ResponseWriter, r *http.Request) {
 	// The details name other nodes. Callers who may not see them get the same status with a general text.
 	explain := func(general, detailed string) string {
@@ -34,6 +34,11 @@ func (n *Node) ready(w http.ResponseWriter, r *http.Request) {
 		if n.fitness.Withdrawn() && r.FormValue("caught_up") != "true" {
 			const general = "Barograph has left its work to other nodes"
 			server.Unavailable(w, "unfit", explain(general+".", fmt.Sprintf("%s, because %s.", general, n.fitness.Own())))
+			return
+		}
+
+		if n.failsConnected(r) {
+			server.Unavailable(w, "unfit", "Barograph cannot reach enough replicas to write to any shard.")
 			return
 		}
 
@@ -61,10 +66,16 @@ func (n *Node) ready(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+// failsConnected reports whether a check has connected=true, and the node can write to no shard.
+func (n *Node) failsConnected(r *http.Request) bool {
+	c := n.cluster()
+	return c != nil && r.FormValue("connected") == "true" && !c.Connected()
+}
+
 // unlessWithdrawn makes another readiness check fail while the node is withdrawn.
 func (n *Node) unlessWithdrawn(check http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		if n.fitness.Withdrawn() {
+		if n.fitness.Withdrawn() || n.failsConnected(r) {
 			n.ready(w, r)
 			return
 		}

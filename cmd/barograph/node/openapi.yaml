@@ -2171,6 +2171,7 @@ paths:
       operationId: ready
       summary: Answers 200 while the node accepts writes and queries.
       parameters:
+      - $ref: '#/components/parameters/connected'
       - $ref: '#/components/parameters/whole'
       - $ref: '#/components/parameters/caughtUp'
       responses:
@@ -2181,6 +2182,8 @@ paths:
       tags: [process]
       operationId: primary
       summary: Answers 200 while the node is ready and its site is the primary.
+      parameters:
+      - $ref: '#/components/parameters/connected'
       responses:
         '200': {$ref: '#/components/responses/Plain'}
         default: {$ref: '#/components/responses/TextError'}
@@ -2190,6 +2193,7 @@ paths:
       operationId: readyToo
       summary: The same as `/-/ready`.
       parameters:
+      - $ref: '#/components/parameters/connected'
       - $ref: '#/components/parameters/whole'
       - $ref: '#/components/parameters/caughtUp'
       responses:
@@ -2299,6 +2303,7 @@ components:
     matches: {name: 'match[]', in: query, required: true, schema: {$ref: '#/components/schemas/Selectors'}}
     scrapePool: {name: scrapePool, in: query, required: true, schema: {type: string}}
     whole: {name: whole, in: query, description: 'With `true`, the status is 503 until the node has all its shards and samples.', schema: {const: true}}
+    connected: {name: connected, in: query, description: 'Also fails while the node cannot write to any shard. For load balancers.', schema: {const: true}}
     caughtUp: {name: caught_up, in: query, description: 'Like `whole`, but does not wait for a node that is down. For startup probes.', schema: {const: true}}
     namespace: {name: namespace, in: path, required: true, schema: {type: string, minLength: 1, maxLength: 256}}
 

@@ -73,12 +73,11 @@ func (s *stack) writeRoutes(in *intake.Intake, a ingest.Appender, g *server.Gate
 	importer.Expiry, importer.Relabeling = s.db.Expiry, s.relabeling
 	text := g.Guard(s.acknowledged(s.admission.DelayRefusals(importer)))
 
-	return []route{
-		{"POST /api/v1/write", remote},
-		{"POST /api/v1/push", remote},
-		{"POST /api/v1/receive", remote},
-		{"POST /api/v1/import/prometheus", text},
+	var routes []route
+	for _, path := range server.RemoteWritePaths {
+		routes = append(routes, route{"POST " + path, remote})
 	}
+	return append(routes, route{"POST /api/v1/import/prometheus", text})
 }
 
 // acknowledged says in each answer what a 2xx means: how many nodes have the samples, and where.
@@ -148,11 +147,13 @@ func effectOf(pattern string) access.Effect {
 
 // root serves the routes of the moment.
 func (n *Node) root() http.Handler {
-	return n.prefixed(server.TrustOrigins(n.cfg.TrustedOrigins, "/api/v2/", http.HandlerFunc(n.regional)))
+	routes := server.TrustOrigins(n.cfg.TrustedOrigins, "/api/v2/", http.HandlerFunc(n.regional))
+	return n.prefixed(server.TrustExternalURL(n.cfg.Web.ExternalURL, routes))
 }
 
 // prefixed serves a handler at /, under /prometheus and under --web.route-prefix.
 func (n *Node) prefixed(serve http.Handler) http.Handler {
+	serve = server.CatchMisplacedWrites(serve)
 	prefixes := []string{"/prometheus"}
 	if p := n.cfg.Web.RoutePrefix; p != "/" && !slices.Contains(prefixes, p) {
 		prefixes = append(prefixes, p)
@@ -160,6 +161,9 @@ func (n *Node) prefixed(serve http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		for _, p := range prefixes {
 			switch {
+			case r.URL.Path == p && r.Method != http.MethodGet && r.Method != http.MethodHead:
+				server.RefuseMisplacedWrite(w) // A client would follow the redirect with GET, and take the page for a success.
+				return
 			case r.URL.Path == p:
 				http.Redirect(w, r, p+"/", http.StatusFound)
 				return

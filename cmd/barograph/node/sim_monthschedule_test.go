@@ -292,7 +292,7 @@ func drawSchedule(seed uint64) []monthStep {
 // parseSchedule returns the steps of a text like shortMonth. The seed decides what the text leaves open.
 func parseSchedule(t *testing.T, seed uint64, text string) []monthStep {
 	p := newMonthPlanner(seed)
-	known := slices.Concat(procedures, sicknesses)
+	known := slices.Concat(procedures, sicknesses, networkFaults)
 	for word := range strings.FieldsSeq(text) {
 		parts := strings.Split(word, "+")
 		name, variants := parts[0], parts[1:]

@@ -117,7 +117,7 @@ func (n *Node) standbyStatus() *cluster.StandbyStatus {
 // servePrimary answers 200 on the ready nodes of the primary.
 func (n *Node) servePrimary(w http.ResponseWriter, r *http.Request) {
 	switch {
-	case !n.Ready(), n.fitness.Withdrawn():
+	case !n.Ready(), n.fitness.Withdrawn(), n.failsConnected(r):
 		n.ready(w, r)
 	case n.site.Load().IsPrimary():
 		fmt.Fprintln(w, "Barograph is ready, and this site is the primary.")

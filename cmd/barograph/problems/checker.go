@@ -49,6 +49,7 @@ func (c *checker) check(now time.Time) {
 		}
 	}
 	conditions := slices.Concat(c.raftConditions(), conditionsOf(now, c.nodeState()), c.relabelConditions(now), c.startConditions(), c.queryConditions())
+	conditions = append(conditions, c.networkConditions()...)
 	conditions = append(conditions, c.failingDiscoveries()...) // Last, since gossip drops what exceeds its limit.
 	own, before := c.dated(now, conditions), c.ownConditions()
 	c.conditions.Store(&own)
@@ -156,12 +157,13 @@ func (c *checker) known(now time.Time, own []cluster.HealthCondition) Known {
 			s.Conditions = own // Gossip is a little behind.
 		}
 	}
-	c.addStalls(&k.Status)
+	c.addUnfit(&k.Status)
 	switch {
 	case m == nil:
 		k.Status.Waits = "" // It replays its write-ahead log, as at every start.
 	case c.Phase() == Serving:
 		k.Unanswered, k.Silent = m.unanswered(now), m.Silent()
+		k.Links = m.Cluster.Links().Links()
 		k.Shortfall = m.Horizon.Shortfall()
 		if view := m.View(); view != nil {
 			k.Lost = view.Lost()

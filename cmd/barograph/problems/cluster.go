@@ -184,7 +184,7 @@ func (l *list) nodes() {
 				ID: "node-dead", Since: n.Since, Text: fmt.Sprintf("%s is dead: it does not answer at %s.", n.Name, n.Address),
 				Mend: "Start it again. If its process is running, it may be hung or still replaying its write-ahead log, or the network between the nodes may be down.",
 			})
-		case slices.Contains(l.Silent, n.ID) && !slices.ContainsFunc(n.Conditions, comesOrGoes):
+		case slices.Contains(l.Silent, n.ID) && !slices.ContainsFunc(n.Conditions, comesOrGoes) && !l.hasBrokenLink(n.ID):
 			l.add(Problem{
 				ID: "node-silent", Node: n.Name,
 				Text: fmt.Sprintf("%s is alive, but does not answer at %s. Writes may wait for it. Queries read other replicas.", n.Name, n.Address),

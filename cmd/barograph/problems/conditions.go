@@ -25,7 +25,7 @@ var describers = map[string]func(l *list, n *cluster.NodeStatus, s Condition) Pr
 			p.Text = fmt.Sprintf("%s is starting: %s. It accepts no writes or queries until it is ready.", n.Name, DescribeReplay(l.Replay))
 		}
 		if why != "" {
-			p.Severity, p.Text, p.Mend = Warning, fmt.Sprintf("%s is not ready: %s.", n.Name, strings.TrimSuffix(why, ".")), "Resolve the condition that it is waiting for."
+			p.Severity, p.Text, p.Mend = Warning, fmt.Sprintf("%s is not ready: %s.", n.Name, strings.TrimSuffix(why, ".")), "Check its cluster flags, and that the nodes can reach each other on both cluster ports. Its /-/ready endpoint has the full reason."
 		}
 		return p
 	},
@@ -34,6 +34,11 @@ var describers = map[string]func(l *list, n *cluster.NodeStatus, s Condition) Pr
 	queriesWait:   describeQueriesWait,
 	accessLost:    describeAccessLost,
 	limitUnusable: describeLimitUnusable,
+
+	nodeDisconnected: describeNodeDisconnected,
+	addressUnusable:  describeAddressUnusable,
+	udpBlocked:       describeUDPBlocked,
+	nameShared:       describeNameShared,
 
 	raftStateFailed:     describeRaftStateFailed,
 	alertmanagerConfig:  describeAlertmanagerConfig,

@@ -28,8 +28,8 @@ func (m *Monitor) DiskFull() bool {
 	return slices.ContainsFunc(m.ownConditions(), func(c Condition) bool { return c.ID == "disk-full" || c.ID == "disk-waiting" })
 }
 
-// addStalls adds a condition to each node whose disk has stalled.
-func (m *Monitor) addStalls(s *cluster.Status) {
+// addUnfit adds a condition to each node whose disk has stalled, or whose connections fail.
+func (m *Monitor) addUnfit(s *cluster.Status) {
 	f := m.fitness.Load()
 	if f == nil {
 		return
@@ -39,9 +39,11 @@ func (m *Monitor) addStalls(s *cluster.Status) {
 	for id, state := range f.Unfit() {
 		states[id.String()] = state
 	}
+	ids := map[fitness.State]string{fitness.Stalled: diskStalled, fitness.Disconnected: nodeDisconnected}
 	for i := range s.Nodes {
-		if n := &s.Nodes[i]; states[n.ID] == fitness.Stalled {
-			n.Conditions = append(slices.Clip(n.Conditions), Condition{ID: diskStalled})
+		n := &s.Nodes[i]
+		if id, ok := ids[states[n.ID]]; ok {
+			n.Conditions = append(slices.Clip(n.Conditions), Condition{ID: id})
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cluster/horizon"
+	"github.com/barograph-db/barograph/cluster/links"
 	"github.com/barograph-db/barograph/cmd/barograph/retention"
 	"github.com/barograph-db/barograph/ingest/feed/sender"
 	"github.com/barograph-db/barograph/querier/plan"
@@ -71,6 +72,8 @@ type Known struct {
 	LostParts []storage.LostPart
 	// Silent are the IDs of nodes that are alive in gossip, but do not answer RPCs.
 	Silent []string
+	// Links are those between living nodes that are broken or healing.
+	Links []links.Link
 	// Admin is true if the node serves the admin API.
 	Admin bool
 	// Rules that fail.
@@ -134,6 +137,8 @@ var kinds = []kind{
 	{noPrimary, Critical, soon, 0},
 	{twoPrimaries, Critical, soon, 0},
 	{"node-dead", Critical, 0, 0},
+	{nodeDisconnected, Critical, 0, 0},
+	{addressUnusable, Critical, 0, 0},
 	{"node-incompatible", Critical, 0, 0},
 	{ruleStateFull, Critical, 0, 0},
 	{"rules-fail", Critical, 0, 0},
@@ -157,6 +162,9 @@ var kinds = []kind{
 	{"clock-wrong", Critical, 0, soon},
 	{"clocks-differ", Warning, soon, soon},
 	{clockJumped, Warning, 0, 0},
+	{linkBroken, Warning, 0, 0},
+	{udpBlocked, Warning, 30 * time.Second, soon},
+	{nameShared, Warning, 0, 0},
 	{"node-silent", Warning, soon, soon},
 	{"node-stopped", Warning, 0, 0},
 	{"node-outside", Warning, later, 0},
@@ -255,6 +263,7 @@ func List(k Known) []Problem {
 	l.losses()
 	l.voters()
 	l.nodes()
+	l.brokenLinks()
 	l.duplicateNames()
 	l.clocks()
 	l.versions()

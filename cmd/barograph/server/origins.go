@@ -2,6 +2,7 @@ package server
 
 import (
 	"net/http"
+	"net/url"
 	"path"
 	"slices"
 	"strings"
@@ -34,6 +35,25 @@ func TrustOrigins(origins []string, prefix string, next http.Handler) http.Handl
 		r = r.Clone(r.Context())
 		r.Header.Del("Origin")
 		r.Header.Del("Sec-Fetch-Site")
+		next.ServeHTTP(w, r)
+	})
+}
+
+// TrustExternalURL treats the pages at the origin of a URL as the node's own. Over plain HTTP, browsers do not send Sec-Fetch-Site,
+// and the protection against other sites compares Origin with Host instead, which a proxy may have replaced. The URL may be empty.
+func TrustExternalURL(external string, next http.Handler) http.Handler {
+	u, err := url.Parse(external)
+	if err != nil || u.Host == "" {
+		return next
+	}
+	defaultPort := map[string]string{"http": ":80", "https": ":443"}[u.Scheme]
+	origin := u.Scheme + "://" + strings.ToLower(strings.TrimSuffix(u.Host, defaultPort))
+
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Origin") == origin && r.Header.Get("Sec-Fetch-Site") == "" {
+			r = r.Clone(r.Context())
+			r.Header.Set("Sec-Fetch-Site", "same-origin")
+		}
 		next.ServeHTTP(w, r)
 	})
 }

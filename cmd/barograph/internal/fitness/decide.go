@@ -17,6 +17,8 @@ const (
 	Full
 	Stalled
 	Recovering
+	Disconnected
+	Reconnecting
 )
 
 // recoveryTime is how long a disk must be healthy before its node is fit again, so that work does not move back and forth.
@@ -33,6 +35,10 @@ func (s State) String() string {
 		return "its disk has stalled"
 	case Recovering:
 		return "its disk was full or stalled less than a minute ago"
+	case Disconnected:
+		return "its connections with other nodes fail"
+	case Reconnecting:
+		return "its connections with other nodes failed less than a minute ago"
 	}
 	return "it is unfit"
 }

@@ -1,12 +1,14 @@
-// Package fitness turns a node whose disk is full or stalled into an absent one, which the cluster already copes with.
+// Package fitness turns a node whose disk is full or stalled, or whose connections fail, into an absent one, which the cluster
+// already copes with.
 //
 //	Disk ── stalls ──┐             ┌── gossip ──> Fit: the others assign it no rules, and forward no writes to it
-//	                 ├──> Monitor ─┼── Fit: it gives up its targets, its pushed groups and dispatching
+//	Yielding ────────┼──> Monitor ─┼── Fit: it gives up its targets, its pushed groups and dispatching
 //	Options.Full ────┘             ├── Withdrawn: it fails its readiness check
 //	                               └── it gives up Raft's leadership, and exits after a long stall
 //
 // A node is unfit while its disk is full or has stalled for StalledAfter, and for a minute afterwards. It stays a replica, and
-// answers queries. A long run of slow operations counts as a stall too, but never leads to an exit.
+// answers queries. A long run of slow operations counts as a stall too, but never leads to an exit. Neither does the network,
+// for which package links decides who is unfit.
 //
 // # A shared fault takes no node away
 //

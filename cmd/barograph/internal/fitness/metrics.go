@@ -14,7 +14,7 @@ type metrics struct {
 func newMetrics(reg prometheus.Registerer) *metrics {
 	return &metrics{
 		unfit: promauto.With(reg).NewGauge(prometheus.GaugeOpts{
-			Name: "barograph_node_unfit", Help: "1 while the disk is full or stalled, and for a minute afterwards.",
+			Name: "barograph_node_unfit", Help: "1 while the disk is full or stalled or the node has yielded because its connections fail, and for a minute afterwards.",
 		}),
 		stall: promauto.With(reg).NewGauge(prometheus.GaugeOpts{
 			Name: "barograph_node_disk_stall_seconds", Help: "Duration of the slowest pending write or sync, if that is more than a second.",

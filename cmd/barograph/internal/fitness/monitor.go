@@ -1,6 +1,7 @@
 package fitness
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -38,6 +39,7 @@ type Monitor struct {
 	history     history
 	published   State
 	transferred time.Time
+	isSilent    bool // It stays out of the Raft group.
 }
 
 // view is the result of the last check.
@@ -82,7 +84,7 @@ func (m *Monitor) Writable(cluster peers.Peers) bool {
 	}
 	working := map[placement.NodeID]bool{}
 	for _, n := range p.Nodes {
-		if state := m.Unfit()[n.ID]; cluster.Alive(n.ID) && state != Full && state != Stalled {
+		if m.canStore(cluster, n.ID) {
 			working[n.ID] = true
 		}
 	}
@@ -94,6 +96,9 @@ func (m *Monitor) Withdrawn() bool {
 	v := m.view.Load()
 	return v.own != Fit && v.fitSuffice
 }
+
+// Disconnected reports whether this node has left its work to the others because its connections fail.
+func (m *Monitor) Disconnected() bool { return m.Own() == Disconnected }
 
 // Absent is Withdrawn for any node of the cluster.
 func (m *Monitor) Absent(id placement.NodeID) bool {
@@ -109,18 +114,21 @@ func (m *Monitor) Run(ctx context.Context) {
 	for backoff.Sleep(ctx, checkInterval) {
 		stall := m.opts.Disk.stall()
 		own := m.history.observe(time.Now(), stall >= StalledAfter || m.opts.Disk.crawls(), m.opts.Full())
-		m.metrics.set(own, stall)
 
 		c := m.cluster.Load()
 		if c == nil || c.Peers.Placement() == nil {
+			m.metrics.set(own, stall)
 			m.view.Store(&view{own: own})
 			continue
 		}
+		own = cmp.Or(own, m.networkState(c))
+		m.metrics.set(own, stall)
 		usable := m.exchange(c, own)
 
-		// A stalled leader can't transfer anything, and would send heartbeats for ever.
-		c.Raft.SetStalled(own == Stalled && usable.hasQuorum(c.Raft.Servers()))
-		if own == Full || own == Recovering {
+		// A stalled leader can't transfer anything, and would send heartbeats for ever. So may a disconnected one.
+		m.isSilent = own == Stalled || own == Disconnected && (m.isSilent || peers.IsLeader(c.Peers))
+		c.Raft.SetStalled(m.isSilent && usable.hasQuorum(c.Raft.Servers()))
+		if own != Fit && !m.isSilent {
 			m.transferLeadership(ctx, c, usable)
 		}
 
@@ -129,6 +137,26 @@ func (m *Monitor) Run(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// networkState returns the state of this node if its disk is healthy.
+func (m *Monitor) networkState(c *Cluster) State {
+	yields, isFailing := c.Yielding(func(without []placement.NodeID) bool {
+		rest := nodeSet(func(id placement.NodeID) bool { return m.canStore(c.Peers, id) && !slices.Contains(without, id) })
+		return rest.hasQuorum(c.Raft.Servers()) && rest.canWrite(c.Peers.Placement())
+	})
+	switch {
+	case !yields:
+		return Fit
+	case isFailing:
+		return Disconnected
+	}
+	return Reconnecting
+}
+
+func (m *Monitor) canStore(cluster peers.Peers, id placement.NodeID) bool {
+	state := m.Unfit()[id]
+	return cluster.Alive(id) && state != Full && state != Stalled
 }
 
 // exchange publishes the state of this node, and updates the view. It returns the nodes that are fit and alive.

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/consensus"
+	"github.com/barograph-db/barograph/cluster/links"
 	"github.com/barograph-db/barograph/cluster/durable"
 	"github.com/barograph-db/barograph/cluster/peers/peerstest"
 	"github.com/barograph-db/barograph/cluster/placement"
@@ -82,7 +83,8 @@ func newRig(t *testing.T, replicas int, exitAfter time.Duration) *rig {
 
 		n.Monitor = NewMonitor(Options{Disk: disk, Dir: "/", Full: n.full.Load, ExitAfter: exitAfter, Exit: func(error) { n.exited.Store(true) }})
 		reports := func(id placement.NodeID) bool { return !r.nodes[indexOf(id)].rolledBack.Load() }
-		require.NoError(t, n.Join(Cluster{Peers: n.peers, Raft: n, Reports: reports}))
+		neverYields := func(links.Sparing) (bool, bool) { return false, false }
+		require.NoError(t, n.Join(Cluster{Peers: n.peers, Raft: n, Reports: reports, Yielding: neverYields}))
 		r.nodes = append(r.nodes, n)
 	}
 

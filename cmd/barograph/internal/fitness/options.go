@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/barograph-db/barograph/cluster/consensus"
+	"github.com/barograph-db/barograph/cluster/links"
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
 )
@@ -37,6 +38,8 @@ type Options struct {
 type Cluster struct {
 	Peers peers.Peers
 	Raft  Raft
+	// Yielding is links.Monitor.Yielding.
+	Yielding func(links.Sparing) (yields, isFailing bool)
 	// Reports says whether the release of a node publishes its fitness. What a node published before a rollback remains in gossip.
 	Reports func(placement.NodeID) bool
 }
