@@ -47,6 +47,9 @@ func (db *DB) DataBytes() int64 {
 // Active returns the number of series in the head.
 func (db *DB) Active() int { return db.head.Active() }
 
+// Colliding returns a series that has been getting both new samples and slightly late or conflicting ones for a minute.
+func (db *DB) Colliding() (series.Labels, bool) { return db.head.Colliding() }
+
 // OutOfOrder returns how many samples have been appended behind the last one of their series since Open, apart from hints.
 func (db *DB) OutOfOrder() int64 { return db.head.OutOfOrder() }
 

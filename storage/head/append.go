@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/barograph-db/barograph/storage/changes"
 	"github.com/barograph-db/barograph/storage/chunk"
@@ -16,6 +17,7 @@ import (
 // histograms. Definitions of series are ignored. Nothing of f is kept.
 func (h *Head) Append(f *frame.Frame) []frame.Rejected {
 	b := h.newBatch(f)
+	b.isLive = !f.Hint
 	if window := h.opts.OutOfOrderWindow; window >= 0 {
 		if newest := h.maxTime.Load(); newest > noTime+window {
 			b.oldest = newest - window
@@ -51,6 +53,10 @@ type batch struct {
 
 	spillFailed bool
 
+	// isLive is set if the samples come from their sender. now is zero until a late one needs it.
+	isLive bool
+	now    time.Time
+
 	// The slot of the current sample. start > end before the first.
 	start, end int64
 	here       *slotStats
@@ -82,6 +88,7 @@ var batches = sync.Pool{New: func() any { return &batch{changes: map[int64]*slot
 func (h *Head) newBatch(f *frame.Frame) *batch {
 	b := batches.Get().(*batch)
 	b.head, b.frame = h, f
+	b.isLive, b.now = false, time.Time{}
 	b.lateMetrics.Metrics = b.lateMetrics.Metrics[:0]
 	b.oldest, b.maxTime, b.minTime = math.MinInt64, noTime, math.MaxInt64
 	b.inserted = series.Span{Mint: math.MaxInt64, Maxt: math.MinInt64}

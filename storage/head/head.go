@@ -37,6 +37,7 @@ type Head struct {
 	maxTime     atomic.Int64
 	outOfOrder  atomic.Int64 // see OutOfOrder
 	lateLookups lookupBudget
+	collisions  [watchedSeries]collisionWatch
 	exemplars   exemplars
 	metadata    metadata
 

@@ -51,6 +51,9 @@ func (b *batch) put(p *page, ref series.Ref, s series.Sample) frame.Reason {
 	if s.T > p.lastT(j) {
 		reason = b.inOrder(p, j, s)
 	} else {
+		if b.isLive && s.T >= b.oldest {
+			b.watchCollision(p, ref, s)
+		}
 		reason = b.late(p, j, s)
 	}
 	if reason == 0 {

@@ -285,7 +285,7 @@ func (c *check) misfit(n *yaml.Node, at *Error, want string) *Error {
 	bare := yaml.Node{Kind: yaml.ScalarNode, Value: n.Value}
 	switch {
 	case n.Kind == yaml.ScalarNode && n.Style&(yaml.SingleQuotedStyle|yaml.DoubleQuotedStyle) != 0 && bare.ShortTag() != "!!str":
-		is = fmt.Sprintf("%s belongs here, which %s is without its quotes only", want, n.Value)
+		is = fmt.Sprintf("expected %s; remove the quotes around %s", want, n.Value)
 	case n.Kind == yaml.MappingNode && at.Line == n.Line:
 		is = want + " belongs here, not " + mapping
 	case n.Kind == yaml.SequenceNode && at.Line == n.Line:

@@ -136,7 +136,7 @@ func TestDecode(t *testing.T) {
 		"name: a\nname: b":                                  `2: key "name" is given twice, first in line 1`,
 		"wait: 5\ncount: many\nmore:\n- wait: 30days":       "1: \"5\" is not a duration: a unit is missing (like 15s, 5m or 30d)\n2: \"many\" is not a whole number\n4: \"30days\" is not a duration: write 30d",
 		"on: perhaps":                                       `1: "perhaps" is not true or false`,
-		`count: "3"`:                                        `1: a whole number belongs here, which 3 is without its quotes only`,
+		`count: "3"`:                                        `1: expected a whole number; remove the quotes around 3`,
 		"more: a":                                           `1: "a" is not a list`,
 		"more:\n- name:a":                                   "2: `- name:a`: a space is missing after the colon",
 		"texts:\n  a: {{ $value }}":                         "2: `a: {{ $value }}`: a value that begins with { or [ needs quotes around it",
