@@ -134,7 +134,7 @@ func New(opts Options) (*Cluster, error) {
 		// messages are most of the traffic.
 		HeartbeatTimeout: 2 * time.Second, CommitInterval: 500 * time.Millisecond,
 		MaxCommandBytes: maxCommand,
-		Logger:          opts.Logger, Registerer: opts.Registerer,
+		Logger:          c.PeerLogger(), Registerer: opts.Registerer,
 	}); err != nil {
 		return nil, err
 	}
@@ -418,6 +418,17 @@ func (c *Cluster) Drain(ctx context.Context, node string) error {
 			return nil, err
 		}
 		return p.Drain(n.ID)
+	})
+}
+
+// Undrain gives a node its share of the shards again, during a drain or after it. It does nothing for a node that is not drained.
+func (c *Cluster) Undrain(ctx context.Context, node string) error {
+	return c.change(ctx, func(p *placement.Placement) (*placement.Placement, error) {
+		n, err := findNode(p, node)
+		if err != nil || n.State != placement.Draining {
+			return p, err
+		}
+		return p.Join(n)
 	})
 }
 

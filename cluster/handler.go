@@ -16,6 +16,7 @@ import (
 type manager interface {
 	Status() Status
 	Drain(ctx context.Context, node string) error
+	Undrain(ctx context.Context, node string) error
 	Remove(ctx context.Context, node string, force bool) (warnings []string, err error)
 	Recover(ctx context.Context, o RecoverOptions) (losses []string, err error)
 	RegroupPlan() (RegroupPlan, error)
@@ -101,6 +102,9 @@ func routes(m manager, admin bool) []Route {
 		})},
 		{"POST /api/v1/cluster/drain", change(func(ctx context.Context, r *http.Request) error {
 			return m.Drain(ctx, r.FormValue("node"))
+		})},
+		{"POST /api/v1/cluster/undrain", change(func(ctx context.Context, r *http.Request) error {
+			return m.Undrain(ctx, r.FormValue("node"))
 		})},
 		{"POST /api/v1/cluster/remove", changeWithWarnings(admin, func(ctx context.Context, r *http.Request) ([]string, error) {
 			return m.Remove(ctx, r.FormValue("node"), r.FormValue("force") == "true")

@@ -22,6 +22,11 @@ type fakeManager struct {
 
 func (m *fakeManager) Status() Status { return Status{Cluster: "test", Epoch: 7} }
 
+func (m *fakeManager) Undrain(_ context.Context, node string) error {
+	m.last = "undrain " + node
+	return m.err
+}
+
 func (m *fakeManager) Drain(_ context.Context, node string) error {
 	m.last = "drain " + node
 	return m.err

@@ -3,6 +3,8 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"net"
+	"slices"
 
 	"github.com/barograph-db/barograph/cluster/gossip"
 	"github.com/barograph-db/barograph/cluster/links"
@@ -43,6 +45,13 @@ func (c *Cluster) Links() *links.Monitor { return c.links }
 // GossipFaults returns what gossip has found wrong with the network.
 func (c *Cluster) GossipFaults() gossip.Faults { return c.pool.Faults() }
 
+// AdvertisedHost returns where other nodes reach this one, or "" before it gossips.
+func (c *Cluster) AdvertisedHost() string {
+	self, _ := c.peer(c.Self())
+	host, _, _ := net.SplitHostPort(self.Addr)
+	return host
+}
+
 // Connected reports whether this node reaches a write quorum of any shard.
 func (c *Cluster) Connected() bool {
 	p := c.Placement()
@@ -54,10 +63,24 @@ func (c *Cluster) Connected() bool {
 	return false
 }
 
+// hasPredecessor reports whether a new node has the name of one that is gone, as it does after its disk was replaced.
+func (c *Cluster) hasPredecessor(p *placement.Placement, id placement.NodeID) bool {
+	members := c.pool.Members()
+	i := slices.IndexFunc(members, func(m gossip.Member) bool { return m.ID == id })
+	precedes := func(other placement.NodeID, name string) bool {
+		return i >= 0 && name == members[i].Name && !c.Alive(other)
+	}
+	return slices.ContainsFunc(members, func(m gossip.Member) bool { return precedes(m.ID, m.Name) }) ||
+		slices.ContainsFunc(p.Nodes, func(n placement.Node) bool { return precedes(n.ID, n.Name) })
+}
+
 // obstacle describes a fault of the network that may keep this node out of its cluster, or returns "".
 func (c *Cluster) obstacle() string {
 	if why := c.pool.Faults().Address; why != "" {
 		return "This node " + why + ". Set --cluster.advertise-host to an address at which the other nodes reach it"
+	}
+	if m, ok := c.pool.Ignored(); ok {
+		return fmt.Sprintf("It ignores the cluster of %s, to which no join address leads. To join that one, add %s to --cluster.join", m.Name, m.GossipAddr)
 	}
 	for _, m := range c.pool.Members() {
 		if err := c.links.LastError(m.ID); err != nil {

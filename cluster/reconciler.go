@@ -3,6 +3,7 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"log/slog"
 	"slices"
 	"strings"
 	"sync"
@@ -374,9 +375,17 @@ func (c *Cluster) mayTakeIn(ctx context.Context, id, clusterID placement.NodeID)
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	answer, err := c.rpc.Call(ctx, to, clusterIDMethod, nil)
+	var invitation []byte
+	if p := c.Placement(); p != nil && c.hasPredecessor(p, id) {
+		invitation = clusterID[:]
+	}
+	answer, err := c.rpc.Call(ctx, to, clusterIDMethod, invitation)
 	if err != nil || len(answer) != len(clusterID) {
-		c.opts.Logger.Warn("Could not get the cluster ID of a new node; retrying", "node", id, "err", err)
+		level := slog.LevelWarn
+		if rpc.CodeOf(err) == rpc.Refused { // Usually, its gossip has yet to arrive.
+			level = slog.LevelInfo
+		}
+		c.opts.Logger.Log(ctx, level, "Could not get the cluster ID of a new node; retrying", "node", id, "err", err)
 		return false
 	}
 	own := placement.NodeID(answer)
@@ -387,7 +396,10 @@ func (c *Cluster) mayTakeIn(ctx context.Context, id, clusterID placement.NodeID)
 const askTime = 2 * time.Second
 
 // serveClusterID answers another node's mayTakeIn.
-func (c *Cluster) serveClusterID(_ context.Context, from rpc.Identity, _ []byte) ([]byte, error) {
+func (c *Cluster) serveClusterID(_ context.Context, from rpc.Identity, invitation []byte) ([]byte, error) {
+	if len(invitation) == len(placement.NodeID{}) {
+		c.pool.Expect(placement.NodeID(invitation))
+	}
 	if !slices.ContainsFunc(c.pool.Members(), func(m gossip.Member) bool { return m.ID == from.Node }) {
 		return nil, &rpc.Error{Code: rpc.Refused, Text: "its join addresses have not led it to this cluster"}
 	}

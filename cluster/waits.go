@@ -9,6 +9,11 @@ import (
 	"github.com/barograph-db/barograph/cluster/placement"
 )
 
+// packageSteps empty the data directory of a package, which may be a mount point.
+const packageSteps = "A node's own metrics count as samples too. With the deb or rpm package, run: sudo systemctl stop barograph && " +
+	"sudo sh -c 'mkdir /var/lib/barograph.old && mv /var/lib/barograph/* /var/lib/barograph.old' && sudo systemctl start barograph " +
+	"(docs/operations/cluster.md)"
+
 // waiting has what a node knows while it has no place in a cluster.
 type waiting struct {
 	self      placement.NodeID
@@ -74,7 +79,7 @@ func (w waiting) String() string {
 			". They must be gossip addresses of other nodes (--cluster.gossip-address, port 11015 by default), which must have the same --cluster.name"
 	case len(founded) > 0 && own != nil && own.brings:
 		return "this node has samples from before it joined a cluster; to keep them it is not added. Move its data directory away, " +
-			"restart it, and then run barograph import with that directory"
+			"restart it, and then run barograph import with that directory. " + packageSteps
 	case len(founded) > 0 && w.clusterID == placement.NodeID{}:
 		return "waiting for the leader to add this node to the cluster; it sees " + seen +
 			". If this takes more than a few seconds, check that they can connect to its --cluster.rpc-address, and run barograph cluster status against one of them"
@@ -83,7 +88,8 @@ func (w waiting) String() string {
 	case len(bringing) > 1:
 		slices.Sort(bringing)
 		return "no cluster can form, because several nodes already have samples. Move their data directories away, " +
-			"restart them, and then run barograph import with all these directories. The nodes are " + strings.Join(bringing, ", ")
+			"restart them, and then run barograph import with all these directories. The nodes are " + strings.Join(bringing, ", ") +
+			", of which one may keep its directory. " + packageSteps
 	case expect == 0:
 		return "waiting for a cluster to join: none of the nodes it sees is in one (" + seen + "). " +
 			"Start the initial nodes with --cluster.bootstrap-expect set to their number"

@@ -51,7 +51,8 @@ func isLocal(ip netip.Addr) bool {
 // Those of containers come after all others but loopback.
 func preferred(addrs []localAddress, last netip.Addr) netip.Addr {
 	drawbacks := func(a localAddress) (rank int) {
-		for _, has := range []bool{!a.ip.IsGlobalUnicast(), containerDevice.MatchString(a.device), a.ip != last, !a.ip.IsPrivate(), !a.ip.Is4()} {
+		isShared := containerDevice.MatchString(a.device) || a.device == "lo" && a.ip != last // lo may have the address of a load balancer.
+		for _, has := range []bool{!a.ip.IsGlobalUnicast(), isShared, a.ip != last, !a.ip.IsPrivate(), !a.ip.Is4()} {
 			rank *= 2
 			if has {
 				rank++

@@ -5,6 +5,7 @@ import (
 	"context"
 	"log"
 	"log/slog"
+	"net"
 	"strings"
 	"sync"
 	"time"
@@ -53,7 +54,8 @@ func (w *logWriter) Write(line []byte) (int, error) {
 	message := string(bytes.TrimPrefix(bytes.TrimSpace(text), []byte("memberlist: ")))
 	w.observe(message)
 	isRefusal := strings.Contains(message, errStranger.Error()) || strings.Contains(message, errUnreported.Error())
-	if level == slog.LevelDebug || isRefusal { // A stranger is logged once.
+	isShutdown := strings.Contains(message, net.ErrClosed.Error())
+	if level == slog.LevelDebug || isShutdown || isRefusal { // A stranger is logged once.
 		w.log.Debug("gossip", "message", message)
 		return len(line), nil
 	}

@@ -191,13 +191,26 @@ func (p *Pool) forgetGone(now time.Time) {
 // countLocked updates the metrics about members.
 func (p *Pool) countLocked() {
 	var count [numStates]int
+	var stopped []Member
 	for _, m := range p.mu.members {
 		count[m.State]++
+		if m.State == Left {
+			stopped = append(stopped, m)
+		}
 	}
+	p.stopped.Store(&stopped)
 	for s, n := range count {
 		p.metrics.members[s].Set(float64(n))
 	}
 	p.alive.Store(int64(count[Alive]))
 	p.extension.setMembers(count[Alive])
 	p.metrics.facts.Set(float64(p.mu.entries.bytes))
+}
+
+// Stopped returns the members that have announced their shutdown. It takes no lock, and the result must not be changed.
+func (p *Pool) Stopped() []Member {
+	if members := p.stopped.Load(); members != nil {
+		return *members
+	}
+	return nil
 }

@@ -43,6 +43,7 @@ type Pool struct {
 	bulky   chan struct{} // Signals that there are entries to relay.
 	queue   memberlist.TransmitLimitedQueue
 	alive   atomic.Int64 // Number of living members. The queue reads it under its lock, where p.mu must not be locked.
+	stopped atomic.Pointer[[]Member]
 
 	affiliated chan struct{} // Signals that the cluster ID has changed.
 	suspects   chan Member   // that may not hear of their suspicion by UDP

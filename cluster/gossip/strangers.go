@@ -15,14 +15,9 @@ import (
 
 // Two clusters may have the same name, and an address may pass from one to the other. So the metadata of a node has its cluster's
 // ID, and nodes whose IDs are known and differ ignore each other. A new node takes the ID that its join addresses report, and until
-// then ignores the members of any cluster.
+// then ignores the members of any cluster, unless it replaces one of them (Expect).
 
-const (
-	maxStrangers = 256
-	// orphanedAfter is how long all join addresses must have belonged to no cluster before a node accepts one that joins it. They
-	// may all have lost their disks. The founders of a new cluster have an ID sooner.
-	orphanedAfter = 10 * time.Second
-)
+const maxStrangers = 256
 
 var (
 	noCluster placement.NodeID
@@ -38,8 +33,8 @@ type affiliation struct {
 	isMember bool
 	// seeds are the resolved join addresses of other nodes.
 	seeds []netip.AddrPort
-	// openFrom is from when the node accepts any cluster that joins it. It is zero if its join addresses decide.
-	openFrom time.Time
+	// ignored is a member of the last cluster that has contacted this node without being reported.
+	ignored Member
 }
 
 // SetClusterID announces that this node is a member of a cluster.
@@ -50,6 +45,23 @@ func (p *Pool) SetClusterID(id placement.NodeID) {
 		p.mu.affiliation.isMember = true
 		p.affiliateLocked(id)
 	}
+}
+
+// Expect makes a new node accept a cluster to which its join addresses have not led it.
+func (p *Pool) Expect(id placement.NodeID) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.mu.affiliation.id == noCluster {
+		p.affiliateLocked(id)
+	}
+}
+
+// Ignored returns a member of a cluster that has contacted this new node, but to which no join address leads.
+func (p *Pool) Ignored() (Member, bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	own := &p.mu.affiliation
+	return own.ignored, own.id == noCluster && own.ignored.ClusterID != noCluster
 }
 
 func (p *Pool) affiliateLocked(id placement.NodeID) {
@@ -82,6 +94,13 @@ func (p *Pool) announceAffiliation(ctx context.Context, list *memberlist.Memberl
 		}
 		if !p.isLeaving() {
 			_ = list.UpdateNode(time.Nanosecond) // The error only says that it has not waited for the broadcast.
+		}
+
+		p.mu.Lock()
+		own := p.mu.affiliation
+		p.mu.Unlock()
+		if own.ignored.ClusterID == own.id && !p.isLeaving() {
+			_, _ = list.Join([]string{own.ignored.GossipAddr}) // After an error, its next exchange of states does the same.
 		}
 	}
 }
@@ -140,9 +159,14 @@ func (p *Pool) checkClusterLocked(m Member) error {
 // checkJoin returns an error if the members that another node has sent in a join are those of another cluster.
 func (p *Pool) checkJoin(nodes []*memberlist.Node) error {
 	var theirs []Member
+	hasOldRelease := false // whose leader would never make this node Expect the cluster
 	for _, n := range nodes {
 		m, err := parseMember(n)
-		if err == nil && m.ClusterID != noCluster && m.ID != p.opts.Node && n.State <= memberlist.StateSuspect {
+		if err != nil || m.ID == p.opts.Node || n.State > memberlist.StateSuspect {
+			continue
+		}
+		hasOldRelease = hasOldRelease || m.Protocol < p.opts.Protocol && m.ClusterID == noCluster
+		if m.ClusterID != noCluster {
 			theirs = append(theirs, m)
 		}
 	}
@@ -155,13 +179,13 @@ func (p *Pool) checkJoin(nodes []*memberlist.Node) error {
 	}
 
 	isKnown := func(m Member) bool { return p.mu.members[m.ID].ID == m.ID }
-	isOpen := !own.openFrom.IsZero() && !time.Now().Before(own.openFrom)
-	isReported := isOpen || p.transport.isAnswering(own.seeds) || slices.ContainsFunc(theirs, isKnown)
+	isReported := hasOldRelease || p.transport.isAnswering(own.seeds) || slices.ContainsFunc(theirs, isKnown)
 	switch isFree := own.id == noCluster || !own.isMember && p.alive.Load() <= 1; {
 	case isFree && isReported:
 		p.affiliateLocked(theirs[0].ClusterID)
 		return nil
 	case own.id == noCluster:
+		own.ignored = theirs[0]
 		return errUnreported
 	}
 	for _, m := range theirs {
@@ -172,23 +196,9 @@ func (p *Pool) checkJoin(nodes []*memberlist.Node) error {
 
 // noteSeeds records the join addresses at the start of a round.
 func (p *Pool) noteSeeds(s *situation) {
-	others := slices.DeleteFunc(slices.Clone(s.seeds), func(a netip.AddrPort) bool { return a == s.self })
-	isMissing := func(a netip.AddrPort) bool {
-		return !slices.ContainsFunc(s.members, func(m Member) bool { return m.State == Alive && m.GossipAddr == a.String() })
-	}
-
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	own := &p.mu.affiliation
-	own.seeds = others
-	switch isUnresolved := len(s.seeds) < len(p.seeds); {
-	case isUnresolved || slices.ContainsFunc(others, isMissing):
-		own.openFrom = time.Time{}
-	case len(others) == 0:
-		own.openFrom = time.Now()
-	case own.openFrom.IsZero():
-		own.openFrom = time.Now().Add(orphanedAfter)
-	}
+	p.mu.affiliation.seeds = slices.DeleteFunc(slices.Clone(s.seeds), func(a netip.AddrPort) bool { return a == s.self })
 }
 
 func (p *Pool) recentStrangers() (recent []Member) {

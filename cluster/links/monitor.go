@@ -63,6 +63,8 @@ type Monitor struct {
 type view struct {
 	links []Link
 	ranks map[placement.NodeID]rank
+	// isPartial is set if a living node runs a release that reports nothing.
+	isPartial bool
 	// failingSince is from when this node has been an end of a link that fails, or zero.
 	failingSince time.Time
 }
@@ -133,6 +135,7 @@ func (m *Monitor) exchange() *view {
 		}
 	}
 	v.links = slices.DeleteFunc(v.links, func(l Link) bool { return isAway(l.From) || isAway(l.To) })
+	v.isPartial = len(v.links) > 0 && slices.ContainsFunc(p.Nodes, func(n placement.Node) bool { return !isAway(n.ID) && !m.opts.Reports(n.ID) })
 
 	if slices.ContainsFunc(v.links, func(l Link) bool { return l.Has(self) }) {
 		own.rank = m.ownRank()
@@ -250,7 +253,8 @@ func (m *Monitor) LastError(id placement.NodeID) error {
 func (m *Monitor) Yielding(canSpare Sparing) (yields, isFailing bool) {
 	v, self := m.view.Load(), m.opts.Peers.Self()
 	isFailing = !v.failingSince.IsZero()
-	isConfirmed := len(neighbours(v.links)[self]) > 1 || time.Since(v.failingSince) >= confirmTime
+	// Without all reports, the closed port of another node looks like a single link.
+	isConfirmed := len(neighbours(v.links)[self]) > 1 || !v.isPartial && time.Since(v.failingSince) >= confirmTime
 
 	mayYield := m.yields.Load() || isFailing && isConfirmed
 	yields = mayYield && slices.Contains(whoYields(v.links, v.ranks, canSpare), self)

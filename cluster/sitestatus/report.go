@@ -28,6 +28,8 @@ type Report struct {
 	// Phase is the step of a switch that is under way, and Abandoned says why the last one was not completed.
 	Phase     string `json:"phase,omitempty"`
 	Abandoned string `json:"abandoned,omitempty"`
+	// PromotionRisk is a harm that a promotion of this standby would do, although it needs no --force.
+	PromotionRisk string `json:"promotionRisk,omitempty"`
 	// Unmerged is set while a former primary has writes that its successor has not fetched.
 	Unmerged bool `json:"unmerged,omitempty"`
 	// Sites are the others that respond, and Error is what keeps this node from reading them.

@@ -38,7 +38,7 @@ type Status struct {
 // String describes the status, without the steps.
 func (s Status) String() string {
 	if s.Finalized {
-		return fmt.Sprintf("The data needs release %s or later, so a rollback to an earlier release is not possible.", s.Version)
+		return fmt.Sprintf("The data needs release %s or later.", s.Version)
 	}
 
 	text := fmt.Sprintf("The upgrade is not finalized, so you can still roll back to %s. ", s.Version)

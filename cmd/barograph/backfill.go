@@ -35,7 +35,7 @@ func rulesBackfillCommand(parent *kingpin.CmdClause) command {
 	clause := parent.Command("backfill", "Evaluate recording rules over a past time range and store the results.")
 	b := &backfiller{}
 	b.register(clause)
-	clause.Flag("start", "Start time, in RFC 3339 or as a Unix timestamp.").Required().PlaceHolder("TIME").StringVar(&b.start)
+	clause.Flag("start", "Start time, in RFC 3339, as a Unix timestamp, or like -1h.").Required().PlaceHolder("TIME").StringVar(&b.start)
 	clause.Flag("end", "End time, exclusive. Default: now.").PlaceHolder("TIME").StringVar(&b.end)
 	clause.Flag("step", "Evaluation interval for all groups. Default: the interval of each group.").PlaceHolder("DURATION").StringVar(&b.step)
 	clause.Flag("namespace", "Namespace of the groups on the server: the path of their rule file, or their namespace in the rule API. "+

@@ -39,11 +39,15 @@ type clusterClient struct {
 	// noTimeout is set for a request that takes as long as the work that it starts.
 	noTimeout bool
 
+	confirm confirmation
+
 	warnings []string // of the last response
 }
 
 // patientFor is how long a node may stop responding while a command waits: it may be restarting.
 const patientFor = 5 * time.Minute
+
+var errUndrained = errors.New("the drain was undone, and the node is active again")
 
 func clusterCommands(app *kingpin.Application) []command {
 	group := app.Command("cluster", "Inspect and manage a cluster.")
@@ -54,10 +58,15 @@ func clusterCommands(app *kingpin.Application) []command {
 	status.Flag("watch", "Refresh every second until interrupted.").BoolVar(&c.watch)
 	status.Flag("format", "Output format: table or json.").Default("table").EnumVar(&c.format, "table", "json")
 
-	drain := group.Command("drain", "Move all shards off a node, so that it can be stopped safely.")
+	drain := group.Command("drain", "Move all shards off a node, so that it can be removed for good. A restart needs no drain.")
 	c.register(drain)
+	c.confirm.register(drain)
 	drain.Flag("wait", "Wait until the node is empty, and show the progress. With --no-wait, the node drains in the background.").Default("true").BoolVar(&c.wait)
 	drain.Arg("node", "Name or ID of the node.").Required().StringVar(&c.node)
+
+	undrain := group.Command("undrain", "Undo a drain, while it runs or afterwards. The node gets its share of the shards again.")
+	c.register(undrain)
+	undrain.Arg("node", "Name or ID of the node.").Required().StringVar(&c.node)
 
 	remove := group.Command("remove", "Remove a dead node from the cluster. Other nodes take over its shards.")
 	c.register(remove)
@@ -85,6 +94,7 @@ func clusterCommands(app *kingpin.Application) []command {
 		newPromoteCommand(group, c),
 		newDemoteCommand(group, c),
 		{clause: drain, run: c.drain},
+		{clause: undrain, run: c.undrain},
 		{clause: remove, run: func(s streams) error { return c.change(s, "remove", "%s is removed\n") }},
 		{clause: recovery, run: c.recover},
 		newRegroupCommand(group, c),
@@ -202,15 +212,30 @@ func (c *clusterClient) recover(s streams) error {
 	return err
 }
 
+func (c *clusterClient) undrain(s streams) error {
+	err := c.change(s, "undrain", "%s is active, and gets its share of the shards. See barograph cluster status.\n")
+	if errors.As(err, new(*standaloneError)) && c.statusBefore().Cluster != "" {
+		return errors.New("that node runs a release before 0.7.0; send the command to an upgraded node")
+	}
+	return err
+}
+
 func (c *clusterClient) drain(s streams) error {
-	if err := c.change(s, "drain", "Moving all shards of %s to other nodes\n"); err != nil || !c.wait {
+	risk, text := drainRisk(c.statusBefore(), c.node), "Moving all shards of %s to other nodes\n"
+	if err := c.confirm.ask(s, risk); err != nil {
+		return err
+	}
+	if risk != "" {
+		text = "Draining %s\n"
+	}
+	if err := c.change(s, "drain", text); err != nil || !c.wait {
 		return err
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
 	p := &progress{start: time.Now(), text: func(n int64) string { return fmt.Sprint(n, " shards") }}
 	endBar := func() {}
-	removeAt := c.address()
+	removeAt, began, wasDraining := c.address(), time.Now(), false
 	err := c.follow(ctx, func(st *cluster.Status, err error) (bool, error) {
 		if err != nil || st.ClusterID == "" { // the node is starting
 			return false, nil
@@ -218,6 +243,12 @@ func (c *clusterClient) drain(s streams) error {
 		if self := respondingNode(st); c.node == self.Name || c.node == self.ID {
 			removeAt = "URL_OF_ANOTHER_NODE" // This one will have stopped.
 		}
+		isActive := slices.ContainsFunc(st.Nodes, func(n cluster.NodeStatus) bool { return (n.ID == c.node || n.Name == c.node) && n.State == "active" })
+		if isActive && (wasDraining || time.Since(began) > time.Minute) {
+			return false, errUndrained
+		}
+		wasDraining = !isActive
+
 		left, err := c.left(st)
 		if err == nil && p.total == 0 && left > 0 {
 			p.total = left
@@ -227,6 +258,9 @@ func (c *clusterClient) drain(s streams) error {
 		return left == 0, err
 	})
 	endBar()
+	if errors.Is(err, errUndrained) {
+		return err
+	}
 	if ctx.Err() != nil {
 		err = errors.New("interrupted")
 	}
@@ -410,6 +444,7 @@ func printStatus(w io.Writer, s *cluster.Status, wrong []problems.Problem, now t
 	case s.Moving+s.Waiting > 0:
 		fmt.Fprintf(w, "\n%d shard moves are in progress, %d are waiting\n", s.Moving, s.Waiting)
 	}
+	printNeededNodes(w, s)
 	printProblems(w, wrong, now)
 	return nil
 }
@@ -483,9 +518,13 @@ func printGaps(w io.Writer, s *cluster.Status) {
 		}
 		return t.Format(time.RFC3339)
 	}
+	down := slices.ContainsFunc(s.Nodes, func(n cluster.NodeStatus) bool { return n.Health != "alive" && n.State != "outside" })
 	first := true
 	for _, n := range s.Nodes {
 		for i, g := range n.Gaps {
+			if down && n.Health == "alive" && g.From != nil && g.To == nil {
+				continue // Every live node has this gap, since it can't ask the one that is down for hints.
+			}
 			if first {
 				fmt.Fprintln(w)
 				first = false
@@ -497,10 +536,8 @@ func printGaps(w io.Writer, s *cluster.Status) {
 			fmt.Fprintf(w, "%s may lack samples from %s to %s\n", escape(n.Name), text(g.From, "the beginning"), text(g.To, "now"))
 		}
 	}
-	down := slices.ContainsFunc(s.Nodes, func(n cluster.NodeStatus) bool { return n.Health != "alive" && n.State != "outside" })
 	if !first && down {
-		fmt.Fprint(w, "This is expected while a node is down, and does not mean that samples are lost: the others cannot ask it what it has\n"+
-			"accepted for them, and allow an hour for late samples. Queries for these times also read other replicas.\n")
+		fmt.Fprintln(w, "This is expected while a node is down, and does not mean that samples are lost. Queries for these times read other replicas.")
 	}
 }
 

@@ -38,14 +38,23 @@ func newPromoteCommand(group *kingpin.CmdClause, c *clusterClient) command {
 	p := &promotion{clusterClient: c}
 	clause := group.Command("promote", "Make a standby or an active secondary the primary. If the primary is up, a standby catches up first, and the two swap their roles.")
 	c.register(clause)
+	c.confirm.register(clause)
 	clause.Flag("check", "Change nothing, and say whether a failover would work. The exit code is 1 if there are findings.").BoolVar(&p.check)
-	clause.Flag("force", "Replace a live primary although it has a longer retention or rejects this site's credentials, promote a standby that has replicated nothing, or keep the role of a primary whose successor is down.").BoolVar(&c.force)
+	clause.Flag("force", "Replace a live primary although it has a longer retention or rejects this site's credentials, promote a standby that has replicated nothing or has an invalid configuration, or keep the role of a primary whose successor is down.").BoolVar(&c.force)
 	clause.Flag("now", "Do not catch up first. What is missing is fetched afterwards.").BoolVar(&p.now)
 	clause.Flag("wait", "Show the progress until the node accepts writes. With --no-wait, the switch runs in the background.").Default("true").BoolVar(&c.wait)
 	return command{clause: clause, run: p.run}
 }
 
 func (p *promotion) run(s streams) error {
+	if !p.check && !p.force {
+		if role := p.statusBefore().Standby; role != nil {
+			if err := p.confirm.ask(s, role.PromotionRisk); err != nil {
+				return err
+			}
+		}
+	}
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
 	if p.check {
@@ -173,14 +182,15 @@ func (p *promotion) runCheck(ctx context.Context, s streams) error {
 func newDemoteCommand(group *kingpin.CmdClause, c *clusterClient) command {
 	clause := group.Command("demote", "Make a primary a standby, for example after a drill. On a standby, cancel a promotion that is under way.")
 	c.register(clause)
+	c.confirm.register(clause)
 	return command{clause: clause, run: c.demote}
 }
 
 func (c *clusterClient) demote(s streams) error {
-	var before cluster.Status
-	_ = c.do(context.Background(), http.MethodGet, "status/nodes", nil, &before) // It only adds to the message.
-
-	role := before.Standby
+	role := c.statusBefore().Standby
+	if err := c.confirm.ask(s, demotionRisk(role)); err != nil {
+		return err
+	}
 	if role != nil && role.Active != nil {
 		return c.act(s, "demote", "This site is a secondary, and goes on working. Unless the other site is the primary, run barograph cluster promote there.")
 	}

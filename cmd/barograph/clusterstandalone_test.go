@@ -40,7 +40,7 @@ func TestStatusOfAFinalizedStandaloneNode(t *testing.T) {
 	code, out, errOut := do("cluster", "status", "--url="+node.url)
 	require.Zero(t, code, errOut)
 	require.Contains(t, out, "This node is standalone.")
-	require.Contains(t, out, "a rollback to an earlier release is not possible")
+	require.Contains(t, out, "The data needs release")
 
 	code, out, errOut = do("cluster", "status", "--format=json", "--url="+node.url)
 	require.Zero(t, code, errOut)

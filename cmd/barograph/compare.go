@@ -30,7 +30,7 @@ func compareCommand(app *kingpin.Application) command {
 	f := &compareFlags{}
 	f.node.register(clause)
 	f.source.registerSource(clause)
-	clause.Flag("start", "Compare from this time on (RFC 3339 or Unix seconds). Default: the source's oldest sample.").PlaceHolder("TIME").StringVar(&f.start)
+	clause.Flag("start", "Compare from this time on (RFC 3339, Unix seconds, or like -1h). Default: the source's oldest sample.").PlaceHolder("TIME").StringVar(&f.start)
 	clause.Flag("end", "Compare up to this time. Default: five minutes ago, since newer samples may still be on their way.").PlaceHolder("TIME").StringVar(&f.end)
 	clause.Flag("match", "Compare only the samples of the source's series that match this selector. Can be repeated.").PlaceHolder("SELECTOR").StringsVar(&f.match)
 	clause.Flag("label", "Label that the import has added to every series. Can be repeated.").PlaceHolder("NAME=VALUE").StringsVar(&f.labels)

@@ -24,8 +24,8 @@ func exportCommand(app *kingpin.Application) command {
 	clause := app.Command("export", "Write the samples of a running server as Prometheus blocks. Run it again to continue after an interruption.")
 	c.target.register(clause)
 	clause.Flag("match", "Export only the series that match this selector. Can be repeated.").PlaceHolder("SELECTOR").StringsVar(&c.opts.Selectors)
-	clause.Flag("start", "Export only samples from this time on (RFC 3339 or Unix seconds).").PlaceHolder("TIME").StringVar(&c.start)
-	clause.Flag("end", "Export only samples up to this time (RFC 3339 or Unix seconds). Default: the time of the first run.").
+	clause.Flag("start", "Export only samples from this time on (RFC 3339, Unix seconds, or like -1h).").PlaceHolder("TIME").StringVar(&c.start)
+	clause.Flag("end", "Export only samples up to this time (RFC 3339, Unix seconds, or like -1h). Default: the time of the first run.").
 		PlaceHolder("TIME").StringVar(&c.end)
 	clause.Flag("block-duration", "Time range of a block, in whole hours that divide a day.").Default("24h").DurationVar(&c.opts.BlockDuration)
 	clause.Flag("skip-aggregates", "Leave out the minimum, maximum, sum and count of downsampled data.").BoolVar(&c.opts.SkipAggregates)

@@ -40,8 +40,8 @@ func (f *dirFlags) register(clause *kingpin.CmdClause) {
 	clause.Flag("merge-sources", "For directories: merge identical series of different tenants or servers.").BoolVar(&f.mergeSources)
 	clause.Flag("keep-bounds", "For Prometheus directories and URLs: keep the values of le and quantile as they are, instead of spelling them as the server does.").
 		BoolVar(&f.keepBounds)
-	clause.Flag("start", "For directories and URLs: import only samples from this time on (RFC 3339 or Unix seconds).").PlaceHolder("TIME").StringVar(&f.start)
-	clause.Flag("end", "For directories and URLs: import only samples up to this time (RFC 3339 or Unix seconds).").PlaceHolder("TIME").StringVar(&f.end)
+	clause.Flag("start", "For directories and URLs: import only samples from this time on (RFC 3339, Unix seconds, or like -1h).").PlaceHolder("TIME").StringVar(&f.start)
+	clause.Flag("end", "For directories and URLs: import only samples up to this time (RFC 3339, Unix seconds, or like -1h).").PlaceHolder("TIME").StringVar(&f.end)
 	clause.Flag("resume", "For directories and URLs: continue an interrupted import, at the time that it printed.").PlaceHolder("TIME").StringVar(&f.resume)
 	clause.Flag("samples-only", "For snapshots: leave out rule groups and pushed groups.").BoolVar(&f.samplesOnly)
 }

@@ -44,6 +44,10 @@ func sendInParts(client *apiclient.Client, req *http.Request) (*apiclient.Respon
 		return nil, err
 	}
 
+	query := req.URL.Query()
+	query.Set(textimport.TimestampParam, strconv.FormatInt(time.Now().UnixMilli(), 10))
+	req.URL.RawQuery = query.Encode()
+
 	var total envelope.Of[importCounts]
 	var worst *apiclient.Response
 	err = textimport.Split(textfile.NewReader(text), req.Header.Get("Content-Type"), partBytes, func(part textimport.Part) error {
@@ -70,7 +74,7 @@ func sendInParts(client *apiclient.Client, req *http.Request) (*apiclient.Respon
 		return nil
 	})
 	if err != nil && !errors.Is(err, errPartRefused) {
-		return nil, err
+		return nil, fmt.Errorf("after %s: %w", counted(total.Data.Samples, "sample"), err)
 	}
 	worst.Body, err = json.Marshal(total)
 	return worst, err

@@ -42,7 +42,7 @@ func (q *queryParams) register(clause *kingpin.CmdClause) {
 func queryInstantCommand(app *kingpin.Application) command {
 	clause := queryCommand(app).Command("instant", "Run an instant query.")
 	q, at := &queryParams{}, ""
-	clause.Flag("time", "Evaluation time, in RFC 3339 or as a Unix timestamp. Default: now.").PlaceHolder("TIME").StringVar(&at)
+	clause.Flag("time", "Evaluation time, in RFC 3339, as a Unix timestamp, or like -1h. Default: now.").PlaceHolder("TIME").StringVar(&at)
 	q.register(clause)
 	return command{clause: clause, run: func(s streams) error {
 		t, err := parseTime("time", at, time.Now())
@@ -59,7 +59,7 @@ func queryRangeCommand(app *kingpin.Application) command {
 	clause := queryCommand(app).Command("range", "Run a range query.")
 	q := &queryParams{}
 	var start, end, step string
-	clause.Flag("start", "Start time, in RFC 3339 or as a Unix timestamp. Default: one hour before the end.").PlaceHolder("TIME").StringVar(&start)
+	clause.Flag("start", "Start time, in RFC 3339, as a Unix timestamp, or like -1h. Default: one hour before the end.").PlaceHolder("TIME").StringVar(&start)
 	clause.Flag("end", "End time. Default: now.").PlaceHolder("TIME").StringVar(&end)
 	clause.Flag("step", "Query resolution step, such as 15s. Default: 1/250 of the range.").PlaceHolder("DURATION").StringVar(&step)
 	q.register(clause)

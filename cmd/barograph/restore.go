@@ -118,6 +118,12 @@ func (c *restorer) cluster(s streams, store *backups, target string, asOf pointI
 			return nil, fmt.Errorf("the target has taken over from another cluster, and has newer backups of its own; choose one with --cluster=ID:\n%s",
 				clusterTable(store.clusters, target))
 		}
+		isOtherSite := func(own *restore.Cluster) bool {
+			return own.ID == target && (slices.Contains(own.Followed, clusters[0].ID) || slices.Contains(clusters[0].Followed, target))
+		}
+		if slices.ContainsFunc(store.clusters, isOtherSite) {
+			return nil, fmt.Errorf("the target and its other site have both written backups; choose one with --cluster=ID:\n%s", clusterTable(store.clusters, target))
+		}
 		fmt.Fprintf(s.out, "Ignoring the target's own backups. To restore those instead, add --cluster=%s.\n", escape(target))
 	}
 	return clusters[0], nil

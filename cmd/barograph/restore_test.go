@@ -256,11 +256,11 @@ func TestRestoreAfterASwitchOfSites(t *testing.T) {
 	_, out, _ = do("backup", "list", "--from="+dir, "--format=json")
 	require.Contains(t, out, `"successor": "ef56"`)
 
-	// After a switch back, the other site's backups are the newer ones again.
+	// After a switch back, the other site's backups are the newer ones again. But so they may be after a split.
 	next = former.newest
 	next.Time += 120_000
 	former.put(t, next)
-	require.Contains(t, r.restore(0, dir), "Backup:   cluster east (ab12)")
+	require.Contains(t, r.restore(1, dir), "the target and its other site have both written backups")
 }
 
 func TestRestoreAfterADrill(t *testing.T) {

@@ -4,15 +4,19 @@ import (
 	"fmt"
 	"math"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/prometheus/common/model"
 )
 
-// parseTime parses a time by RFC 3339 or in seconds since 1970. If it is empty, it returns the default.
+// parseTime parses a time by RFC 3339, in seconds since 1970, or relative to now. If it is empty, it returns the default.
 func parseTime(flag, s string, def time.Time) (time.Time, error) {
 	if s == "" {
 		return def, nil
+	}
+	if ago, ok := asRelative(s); ok {
+		return time.Now().Add(-ago).Truncate(time.Millisecond).UTC(), nil
 	}
 	if meant, ok := asDate(s); ok {
 		return def, fmt.Errorf("--%s: %q looks like a date but means seconds since 1970; write %s for the date, or %s.0 for the seconds",
@@ -33,13 +37,23 @@ func parseTime(flag, s string, def time.Time) (time.Time, error) {
 				meant = t
 			}
 		}
-		return def, fmt.Errorf("--%s: %q is neither RFC 3339 nor seconds since 1970; write it like %s", flag, s, meant.UTC().Format(time.RFC3339))
+		return def, fmt.Errorf("--%s: %q is neither RFC 3339 nor seconds since 1970; write it like %s, or -1h for an hour ago", flag, s, meant.UTC().Format(time.RFC3339))
 	}
 	return t, nil
 }
 
 // maxSeconds rejects milliseconds: as seconds it lies beyond the year 30,000, as milliseconds in 2001.
 const maxSeconds = 1e12
+
+// asRelative parses now, -1h and now-1h.
+func asRelative(s string) (ago time.Duration, ok bool) {
+	if s == "now" {
+		return 0, true
+	}
+	text, isPast := strings.CutPrefix(strings.TrimPrefix(s, "now"), "-")
+	d, err := model.ParseDuration(text)
+	return time.Duration(d), isPast && err == nil && text != "0"
+}
 
 // asDate parses a year or a day without separators: 2026, 20261223.
 func asDate(s string) (time.Time, bool) {

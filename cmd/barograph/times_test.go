@@ -50,3 +50,12 @@ func TestParseStep(t *testing.T) {
 		require.ErrorContains(t, err, "is not a duration (like 15s)", text)
 	}
 }
+
+func TestRelativeTimes(t *testing.T) {
+	for text, ago := range map[string]time.Duration{"now": 0, "-1h": time.Hour, "now-1d12h": 36 * time.Hour} {
+		before := time.Now().Truncate(time.Millisecond)
+		got, err := parseTime("start", text, time.Time{})
+		require.NoError(t, err)
+		require.WithinRange(t, got.Add(ago), before, time.Now(), text)
+	}
+}

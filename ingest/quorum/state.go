@@ -201,15 +201,6 @@ func (s *State) String() string {
 	return b.String()
 }
 
-// Why returns the deciding line of String: that of the first impossible group, or else of the first pending one. It is empty
-// if the write is done.
-func (s *State) Why() string {
-	if failed := s.Failed(); len(failed) > 0 {
-		return s.line(failed[0])
-	}
-	return ""
-}
-
 func (s *State) line(number uint16) string {
 	var b strings.Builder
 	g := &s.table.groups[number]

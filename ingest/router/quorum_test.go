@@ -133,7 +133,7 @@ func TestTooFewReplicas(t *testing.T) {
 	_, err := g.write(t, floats(1, refs...))
 	require.Equal(t, []string{"b", "c"}, failedNodes(t, err))
 	require.ErrorIs(t, err, errFake)
-	require.ErrorContains(t, err, "group 0 (shards 0-63): a ack, b fail, c fail: impossible 1 of 2, 1 of 2 zones")
+	require.ErrorContains(t, err, "shards 0-63 need 2 in two zones, but a succeeded, b failed, c failed")
 	require.Empty(t, g.missed.frames)
 	require.Equal(t, 1.0, testutil.ToFloat64(g.metrics.impossible))
 	require.Len(t, g.own.has(), 10)

@@ -5,6 +5,7 @@ import (
 	"io"
 	"mime"
 	"net/http"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -121,6 +122,11 @@ func (h *Handler) run(q *intake.Request, w http.ResponseWriter, r *http.Request,
 		return ingest.Errorf(ingest.TooManyLabels, "%d extra_label parameters, the limit is %d", len(extra), limits.LabelsPerSeries)
 	}
 	im.long.limit, im.placeholders = limits.RequestBytes, r.URL.Query().Get(PlaceholdersParam) == "true"
+	if text := r.URL.Query().Get(TimestampParam); text != "" {
+		if im.now, err = strconv.ParseInt(text, 10, 64); err != nil {
+			return ingest.Errorf(ingest.BadParameter, "%s=%.30q is not a time in Unix milliseconds", TimestampParam, text)
+		}
+	}
 	if err := im.extraLabels(extra); err != nil {
 		return err
 	}

@@ -10,6 +10,9 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
+// TimestampParam gives the samples without a timestamp the same one in all parts, in Unix milliseconds.
+const TimestampParam = "default_timestamp"
+
 // Part is some lines of a text, which can be imported by themselves.
 type Part struct {
 	Text        []byte

@@ -4,8 +4,11 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
+	"unicode"
 
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
@@ -49,8 +52,9 @@ type region struct {
 
 // outage is a time in which the region can't be asked.
 type outage struct {
-	since time.Time
-	why   error
+	logged []string // see errorKind
+	since  time.Time
+	why    error
 }
 
 const (
@@ -78,7 +82,8 @@ func newRegion(r Region, opts *Options, m *metrics) *region {
 
 // lose notes that the region can't be asked.
 func (g *region) lose(why error) {
-	if !g.outage.CompareAndSwap(nil, &outage{time.Now(), why}) {
+	if !g.outage.CompareAndSwap(nil, &outage{since: time.Now(), why: why, logged: []string{errorKind(why)}}) {
+		g.updateOutage(why)
 		return
 	}
 	g.metrics.up.WithLabelValues(g.title).Set(0)
@@ -87,6 +92,29 @@ func (g *region) lose(why error) {
 	case g.news <- struct{}{}:
 	default:
 	}
+}
+
+// updateOutage keeps the newest error of an outage, and logs each kind of error once.
+func (g *region) updateOutage(why error) {
+	const maxKinds = 16
+	old := g.outage.Load()
+	if old == nil {
+		return
+	}
+
+	next, kind := &outage{since: old.since, why: why, logged: old.logged}, errorKind(why)
+	isNew := !slices.Contains(old.logged, kind) && len(old.logged) < maxKinds
+	if isNew {
+		next.logged = append(slices.Clone(old.logged), kind)
+	}
+	if g.outage.CompareAndSwap(old, next) && isNew {
+		g.logLoss(why)
+	}
+}
+
+// errorKind returns the text of an error without its digits, so that ports and durations make no difference.
+func errorKind(err error) string {
+	return strings.Join(strings.FieldsFunc(err.Error(), unicode.IsDigit), "")
 }
 
 // logLoss says what happens to queries now that this cluster does not respond.

@@ -67,6 +67,17 @@ func TestOutageBeforeAQuery(t *testing.T) {
 	})
 }
 
+func TestOutageHasItsNewestReason(t *testing.T) {
+	inWorld(t, querier.Options{}, func(w *world) {
+		w.net.Kill("c")
+		time.Sleep(probeUp + silence)
+		w.serve("c", http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "no token", http.StatusUnauthorized) }))
+		time.Sleep(probeUp)
+		_, warnings, _ := w.value("count(up)")
+		require.Contains(t, warnings, "401")
+	})
+}
+
 // TestDeadNode is replaced by another one of its region.
 func TestDeadNode(t *testing.T) {
 	for name, tc := range map[string]struct {

@@ -193,6 +193,7 @@ var table = []row{
 	{MainPort, "POST", "/api/v1/admin/retention/confirm", Admin, Changes, audited | inJSON},
 	{MainPort, "POST", "/api/v1/admin/backup", Admin, Changes, audited | inJSON},
 	{MainPort, "POST", "/api/v1/cluster/drain", Admin, Changes, audited | inJSON},
+	{MainPort, "POST", "/api/v1/cluster/undrain", Admin, Changes, audited | inJSON},
 	{MainPort, "POST", "/api/v1/cluster/remove", Admin, Changes, audited | inJSON},
 	{MainPort, "POST", "/api/v1/cluster/recover", Admin, Changes, audited | inJSON},
 	{MainPort, "POST", "/api/v1/cluster/acknowledge-loss", Admin, Changes, audited | inJSON},

@@ -66,6 +66,7 @@ var actions = map[string]*action{
 	"POST /api/v1/admin/retention/confirm":     {name: "confirm_retention", params: []string{"id"}},
 
 	"POST /api/v1/cluster/drain":            {name: "drain", params: []string{"node"}},
+	"POST /api/v1/cluster/undrain":          {name: "undrain", params: []string{"node"}},
 	"POST /api/v1/cluster/remove":           {name: "remove", params: []string{"node", "force"}},
 	"POST /api/v1/cluster/recover":          {name: "recover", params: []string{"confirm", "reset_state"}},
 	"POST /api/v1/cluster/regroup":          {name: "regroup"},

@@ -18,6 +18,7 @@ type Reason string
 // The reasons are described in explanations, and their evidence in docs/reference/migration.md.
 const (
 	BoundSpelling       Reason = "bound-spelling"
+	Deduplicated        Reason = "deduplicated"
 	Downsampled         Reason = "downsampled"
 	DuplicateTimestamps Reason = "duplicate-timestamps"
 	Expired             Reason = "expired"
@@ -35,6 +36,7 @@ const (
 
 var explanations = map[Reason]string{
 	BoundSpelling:       `The servers spell le or quantile differently, such as "1" and "1.0".`,
+	Deduplicated:        "VictoriaMetrics deduplicates, and picks another sample where the range ends.",
 	Downsampled:         "The data is downsampled, so some results are estimates or have no value.",
 	DuplicateTimestamps: "The source has several samples with one timestamp, of which Barograph keeps one.",
 	Expired:             "The source's retention has removed its oldest samples since the import.",

@@ -85,8 +85,8 @@ func (c *comparison) compareSamples(ctx context.Context, p *pair, over span) (ve
 			if v, err = c.compareWindows(ctx, p, source, windowed{part, width}); err != nil {
 				return err
 			}
-		} else {
-			v = diffSamples(source.samples, barograph.samples, c.source.victoria)
+		} else if v, err = c.diffRawSamples(ctx, p, source.samples, barograph.samples); err != nil {
+			return err
 		}
 		if v.problem == "" && barograph.width == 0 && !source.duplicates && !c.relabeling.merges(p.source) {
 			v.problem = overwritten(source.samples, barograph.samples)

@@ -120,6 +120,8 @@ type RulesFlags struct {
 type ClusterFlags struct {
 	// Name of the cluster; empty is a node on its own. Clusters of different names never meet.
 	Name string
+	// Detach lets a member's data directory run without Name.
+	Detach bool
 	// Join are gossip addresses of any members; empty founds a region.
 	Join []string
 	// GossipAddress and RPCAddress to listen on; default :11015 and :11014.
@@ -209,6 +211,8 @@ func (c *Flags) Register(cmd *kingpin.CmdClause) {
 
 	cmd.Flag("cluster.name", "Name of the cluster. Without it, the node is standalone.").
 		PlaceHolder("NAME").StringVar(&c.Cluster.Name)
+	cmd.Flag("cluster.detach", "Start as a standalone node although the data directory belongs to a member of a running cluster. It is needed only once.").
+		BoolVar(&c.Cluster.Detach)
 	cmd.Flag("cluster.join", "Comma-separated gossip addresses of any cluster members, as HOST:PORT or dns+NAME[:PORT]. Can be repeated. Without it, the node bootstraps a new cluster.").
 		PlaceHolder("ADDRESSES").StringsVar(&c.Cluster.Join)
 	cmd.Flag("cluster.gossip-address", "Address to listen on for gossip, over UDP and TCP.").
@@ -318,6 +322,8 @@ func (c *Flags) Validate() error {
 		return fmt.Errorf("--cluster.disk-stall-timeout=%s: must be at least %s, or 0 to disable the exit", c.Cluster.DiskStallTimeout, fitness.StalledAfter)
 	case !validShards(c.Cluster.Shards):
 		return fmt.Errorf("--cluster.shards=%d: must be a power of two, at most %d", c.Cluster.Shards, maxShards)
+	case c.Cluster.Name != "" && c.Cluster.Detach:
+		return errors.New("--cluster.detach starts a standalone node, so it cannot be combined with --cluster.name")
 	case c.Cluster.Name == "" && (len(c.Cluster.Join) > 0 || c.Cluster.BootstrapExpect > 0):
 		return errors.New("--cluster.join and --cluster.bootstrap-expect require --cluster.name")
 	case c.Cluster.Name == "" && c.Cluster.Trust() != trust.Options{}:

@@ -45,7 +45,7 @@ func (t *Tiers) set(width, keep string) error {
 	d, err := yamlfile.ParseDuration(width)
 	i := slices.Index(widths[:], Duration(d))
 	if err != nil || i < 0 {
-		return fmt.Errorf("windows of %q are not known: there are 5m, 15m and 1h", width)
+		return fmt.Errorf("the resolution %q is not supported; use 5m, 15m or 1h", width)
 	}
 	if t[i].Given {
 		return fmt.Errorf("the retention of %s is set twice", widths[i])

@@ -30,7 +30,7 @@ func TestRetentionTimes(t *testing.T) {
 	}
 	for text, why := range map[string]string{
 		"30d,1y":          "is set twice; that of windows is written as 5m:1y",
-		"30d,2h:5y":       `windows of "2h" are not known: there are 5m, 15m and 1h`,
+		"30d,2h:5y":       `the resolution "2h" is not supported; use 5m, 15m or 1h`,
 		"30d,5m:1y,5m:2y": "the retention of 5m is set twice",
 		"30d,5m:1month":   "a month is 30d",
 		"30d,":            "a duration is missing",

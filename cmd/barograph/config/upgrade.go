@@ -24,6 +24,7 @@ type AddedSetting struct {
 func AddedSettings() []AddedSetting {
 	return []AddedSetting{
 		{"--cluster.disk-stall-timeout", protocol.Release060, func(c *Flags, _ *File) bool { return c.Cluster.DiskStallTimeout.Given }},
+		{"--cluster.detach", protocol.Release070, func(c *Flags, _ *File) bool { return c.Cluster.Detach }},
 		{"barograph.blocked_queries", protocol.Release070, func(_ *Flags, f *File) bool { return f.Barograph.BlockedQueries != nil }},
 	}
 }

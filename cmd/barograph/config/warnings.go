@@ -30,7 +30,7 @@ func (f *File) warnings() (all []string) {
 			all = append(all, fmt.Sprintf("barograph.blocked_queries, entry %d: %s", i+1, warning))
 		}
 	}
-	return slices.Concat(all, f.tsdb.warnings(), f.costWarnings(), f.users.Warnings())
+	return slices.Concat(all, f.tsdb.warnings(), f.costWarnings(), f.users.Warnings(), f.variableWarnings())
 }
 
 func zeroRetention(setting string, actual Duration) string {
@@ -41,7 +41,7 @@ func zeroRetention(setting string, actual Duration) string {
 func (c *Flags) LogWarnings(logger *slog.Logger, f *File, inForce Retention) {
 	shown := f.WithRetention(inForce)
 	shown.written.zeroTime = f.written.zeroTime && c.Storage.Retention.Raw == 0
-	warnings := shown.warnings()
+	warnings := slices.Concat(shown.warnings(), unexpanded("--storage.path", c.Storage.Path), unexpanded("--web.external-url", c.Web.ExternalURL))
 	if c.given.zeroRetention {
 		warnings = append(warnings, zeroRetention("--storage.retention", inForce.Time))
 	}

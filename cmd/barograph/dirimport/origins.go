@@ -1,6 +1,7 @@
 package dirimport
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -8,6 +9,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/barograph-db/barograph/cmd/barograph/promdata"
+	"github.com/barograph-db/barograph/cmd/barograph/victoria"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -30,7 +32,39 @@ func (im *importer) separateTenants() error {
 		return fmt.Errorf("nothing was sent: the blocks belong to %d tenants, such as %q. Keep their series apart with --tenant-label=NAME, "+
 			"import one tenant's folder at a time, or merge them with --merge-sources", len(tenants), tenants[:min(len(tenants), maxNamedTenants)])
 	}
+
+	if im.Source != nil {
+		tenants = append(tenants, cmp.Or(im.Source.Tenant, victoria.Tenant(im.Source.URL)))
+	}
+	if warning := im.tenantWarning(tenants); warning != "" {
+		im.warn("%s", warning)
+	}
 	return nil
+}
+
+// soleTenants are the names that servers use if they have only one tenant.
+var soleTenants = []string{"", "0", "0:0", "anonymous", "fake"}
+
+// tenantWarning says if nothing keeps the series of some tenants apart from those of others.
+func (o *Options) tenantWarning(tenants []string) string {
+	for _, tenant := range tenants {
+		label := "" // with which the source tells several tenants apart
+		if tenant == "multitenant" {
+			label = "vm_account_id"
+		} else if strings.Contains(tenant, "|") {
+			label = "__tenant_id__"
+		}
+
+		switch {
+		case o.MergeSources, o.TenantLabel != "", slices.Contains(soleTenants, tenant):
+		case label != "" && slices.Contains(o.DropLabels, label):
+			return fmt.Sprintf("without the label %s, equal series of different tenants are merged", label)
+		case label == "" && o.Labels.IsEmpty():
+			return fmt.Sprintf("no label marks the series of the tenant %q. If you import other tenants as the same user, "+
+				"equal series are merged; --label=tenant=NAME keeps them apart", tenant)
+		}
+	}
+	return ""
 }
 
 // origin names the server that has written a run, without the labels that the user has asked to drop or replace.

@@ -97,3 +97,14 @@ func TestSeriesOfDifferentServers(t *testing.T) {
 		}
 	}
 }
+
+func TestTenantWarning(t *testing.T) {
+	var o Options
+	require.Contains(t, o.tenantWarning([]string{"shop"}), `no label marks the series of the tenant "shop"`)
+	require.Empty(t, o.tenantWarning([]string{"", "0", "anonymous", "multitenant", "shop|pay"}))
+
+	o.DropLabels = []string{"vm_account_id"}
+	require.Contains(t, o.tenantWarning([]string{"multitenant"}), "without the label vm_account_id")
+	o.TenantLabel = "tenant"
+	require.Empty(t, o.tenantWarning([]string{"shop"}))
+}

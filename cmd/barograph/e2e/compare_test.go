@@ -298,6 +298,23 @@ func TestCompareSeriesThatBeginsAtMidnight(t *testing.T) {
 	require.Equal(t, []string{"backfilled"}, s.run(1, whole...).unexplained())
 }
 
+func TestCompareWithDeduplication(t *testing.T) {
+	beside(t)
+	s := startCompared(t, "victoria-metrics", fmt.Sprint("-dedup.minScrapeInterval=", comparedInterval))
+	replica := s.series(noisyGauge, "paired")
+	for i := range replica.Samples {
+		replica.Samples[i].Timestamp -= 2000
+	}
+	s.write(s.source, s.series(noisyGauge, "paired"))
+	s.write(s.source, replica)
+	s.write(s.node, s.series(noisyGauge, "paired"))
+	s.run(0, s.between(s.start, s.end.Add(-time.Second))...).requireReasons(t, compare.Deduplicated)
+
+	last := s.end.Add(-comparedInterval)
+	s.delete("paired", last, last)
+	require.Equal(t, []string{"paired"}, s.run(1, s.between(s.start, last)...).unexplained())
+}
+
 func TestCompareFindsOutOfOrderSamples(t *testing.T) {
 	beside(t)
 	s := startCompared(t, "prometheus")

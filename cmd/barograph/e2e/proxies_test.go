@@ -63,11 +63,12 @@ func TestBehindNginx(t *testing.T) {
 	dir := writeFiles(t, map[string]string{
 		"samples.prom":     samples.String(),
 		"invalid.prom":     samples.String() + "wide{ 1\n",
-		"barograph.yml":    fmt.Sprintf("barograph: {query: {max_series: %d}, alertmanager: {config_file: alertmanager.yml}}", series-1),
+		"barograph.yml":    fmt.Sprintf("barograph: {query: {max_series: %d}}", series-1),
 		"alertmanager.yml": "{route: {receiver: nobody}, receivers: [{name: nobody}]}",
 		"prometheus.yml":   fmt.Sprintf("remote_read: [{url: 'http://%s/api/v1/read', read_recent: true}]", front),
 	})
-	barograph(t, filepath.Join(dir, "data"), addr, "--web.external-url=http://"+front, "--config.file="+filepath.Join(dir, "barograph.yml"))
+	barograph(t, filepath.Join(dir, "data"), addr, "--web.external-url=http://"+front, "--config.file="+filepath.Join(dir, "barograph.yml"),
+		"--alertmanager.config.file="+filepath.Join(dir, "alertmanager.yml"))
 	startNginx(t, loopback.Address(), addr)
 	startNginx(t, front, addr, "client_max_body_size 0;", "")
 

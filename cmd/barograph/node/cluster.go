@@ -177,7 +177,7 @@ func (n *Node) openMember(db *storage.DB, lastLoss *losses.Latest, id placement.
 	}
 	r.beats = stream.NewBeats(r.router.Epoch, r.outbox.Keeps)
 	if r.senders, err = stream.NewSenders(stream.Options{
-		Labels: r.router.Labels, Beats: r.beats, Logger: n.logger, Registerer: n.registry,
+		Labels: r.router.Labels, Beats: r.beats, Logger: r.cluster.PeerLogger(), Registerer: n.registry,
 		Compact: func() bool { return r.cluster.AllSupport(protocol.CompactReplication) },
 	}); err != nil {
 		return nil, err

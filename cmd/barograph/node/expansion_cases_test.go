@@ -207,7 +207,7 @@ func commandRequests() map[string][]expansiveCase {
 	const commands = `
 	/-/reload /api/v1/admin/tsdb/clean_tombstones /api/v1/admin/tsdb/snapshot /api/v1/admin/storage/flush /api/v1/admin/storage/seal
 	/api/v1/admin/storage/downsample /api/v1/admin/backup /api/v1/admin/queries/end /api/v1/admin/retention/confirm
-	/api/v1/cluster/drain /api/v1/cluster/remove /api/v1/cluster/recover /api/v1/cluster/regroup /api/v1/cluster/regroup/pause
+	/api/v1/cluster/drain /api/v1/cluster/undrain /api/v1/cluster/remove /api/v1/cluster/recover /api/v1/cluster/regroup /api/v1/cluster/regroup/pause
 	/api/v1/cluster/acknowledge-loss /api/v1/cluster/finalize /api/v1/cluster/promote /api/v1/cluster/demote
 	/api/v1/cluster/check-promotion`
 	table := map[string][]expansiveCase{}

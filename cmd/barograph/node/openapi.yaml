@@ -2025,6 +2025,16 @@ paths:
       responses:
         '200': {$ref: '#/components/responses/Done'}
         default: {$ref: '#/components/responses/Error'}
+  /api/v1/cluster/undrain:
+    post:
+      tags: [cluster]
+      operationId: undrain
+      summary: Gives a drained node its share of the shards again.
+      parameters:
+      - {name: node, in: query, required: true, description: A name or an ID., schema: {type: string}}
+      responses:
+        '200': {$ref: '#/components/responses/Done'}
+        default: {$ref: '#/components/responses/Error'}
   /api/v1/cluster/remove:
     post:
       tags: [cluster]
@@ -3149,6 +3159,7 @@ components:
             term: {type: integer, description: 'The term of this primary, or the highest that this standby has seen.'}
             drill: {type: boolean, description: No site yields to this primary.}
             phase: {enum: [catching-up, taking-over, handing-over, restarting], description: The step of a switch that is under way.}
+            promotionRisk: {type: string, description: A harm that a promotion of this standby would do.}
             abandoned: {type: string, description: Why the last switch was not completed.}
             unmerged: {type: boolean, description: A former primary has writes that its successor has not fetched.}
             keepsGroupsUntil: {type: string, format: date-time, description: It keeps the groups that its primary has lost until this time.}

@@ -160,6 +160,7 @@ var requests = []request{
 	{path: "/api/v1/cluster/status"},
 	{path: "/api/v1/status/nodes"},
 	{method: "POST", path: "/api/v1/cluster/drain?node=nobody"},
+	{method: "POST", path: "/api/v1/cluster/undrain?node=nobody"},
 	{method: "POST", path: "/api/v1/cluster/remove?node=nobody&force=true"},
 	{method: "POST", path: "/api/v1/cluster/recover?confirm=true"},
 	{path: "/api/v1/cluster/regroup"},

@@ -116,3 +116,22 @@ func TestPromotionWithAnEditedFile(t *testing.T) {
 		m.promote(m.standby)
 	})
 }
+
+func TestPromotionRisks(t *testing.T) {
+	const status = "/api/v1/status/nodes"
+	withIdleStandby(t, func(t *testing.T, m *twoSites, primary, standby *simNode) {
+		require.NotContains(t, m.bodyOf(standby, status), "promotionRisk")
+
+		users := fmt.Sprintf("access: {anonymous: {roles: [admin]}, users: [%s]}\n  follow: {", ownerUser("new", "roles: [copy]"))
+		m.editConfig(m.standby, "follow: {", users)
+		m.editConfig(m.primary, "follow: {", "follow: {authorization: {credentials: old}, ")
+		m.awaitBody(standby, status, "the primary may not hand over, because it has not reached this site")
+
+		m.stopSite(m.primary)
+		require.NoError(t, primary.cfg.Storage.Retention.Set("20y"))
+		m.startSite(m.primary)
+		m.awaitBody(primary, "/-/primary", "this site is the primary")
+		m.clusterCommand(primary, "demote", http.StatusOK)
+		m.awaitBody(standby, status, "the former primary for 20y, so queries would lose history")
+	})
+}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/cluster/detach"
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cluster/protocol"
@@ -44,6 +45,7 @@ type stack struct {
 	*Node
 	servers []*server.Server // of the main port and of gRPC
 
+	guard      *detach.Guard
 	db         *storage.DB
 	lastLoss   *losses.Latest
 	states     states
@@ -87,6 +89,7 @@ func (s *stack) components() []component {
 		return []component{{name: "configuration", start: s.awaitUsers}}
 	}
 	list := []component{
+		{name: "membership", start: s.checkMembership},
 		{name: "disk checks", start: s.runFitness},
 		{name: "alarms", start: s.runAlarms},
 		{name: "version", start: s.readVersion},
@@ -149,6 +152,7 @@ func (s *stack) openStorage(c *scope) (err error) {
 		return fmt.Errorf("--storage.path=%s: %w", s.cfg.Storage.Path, err)
 	}
 	c.onStop(s.db.Close)
+	s.monitor.WatchCollisions(s.db.Colliding)
 
 	s.lastLoss = losses.OpenLatest(s.cfg.disk, s.cfg.Storage.Path, s.logger)
 	if s.cfg.Cluster.Name == "" {
@@ -214,6 +218,9 @@ func (s *stack) openPeers(c *scope) error {
 		s.cfg.seedStates(s.states)
 	}
 	if s.cfg.Cluster.Name == "" {
+		if err := s.guard.Save(); err != nil {
+			return err
+		}
 		if s.standalone, err = s.openStandalone(id, s.states, s.standaloneVersion(created), s.registry); err != nil {
 			return err
 		}
@@ -231,6 +238,9 @@ func (s *stack) openPeers(c *scope) error {
 		s.versioned.Store(new(upgrade.Cluster(s.member.cluster)))
 		s.retention.Announce(s.member.cluster)
 		s.monitor.WatchCluster(s.member.watched())
+		if err := s.recordMembership(); err != nil { // The disk may be full.
+			s.logger.Warn("Could not record that this node is a member of its cluster; the next start tries again", "err", err)
+		}
 	}
 	s.monitor.WatchRaft((*s.versioned.Load()).Group())
 	return s.db.ForgetRestored() // In a cluster, repair has been scheduled for what a snapshot lacks.

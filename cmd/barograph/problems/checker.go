@@ -13,9 +13,10 @@ import (
 // checker is the state of Monitor.Run.
 type checker struct {
 	*Monitor
-	since  map[cluster.HealthCondition]time.Time
-	steady Steady
-	log    changeLog
+	joiningSince time.Time // see withoutPremature
+	since        map[cluster.HealthCondition]time.Time
+	steady       Steady
+	log          changeLog
 	// alertmanagers that did not respond to the last check.
 	alertmanagers []string
 	starvation    starvation
@@ -49,14 +50,14 @@ func (c *checker) check(now time.Time) {
 		}
 	}
 	conditions := slices.Concat(c.raftConditions(), conditionsOf(now, c.nodeState()), c.relabelConditions(now), c.startConditions(), c.queryConditions())
-	conditions = append(conditions, c.networkConditions()...)
+	conditions = slices.Concat(conditions, c.networkConditions(), c.flagConditions(), c.collisionConditions())
 	conditions = append(conditions, c.failingDiscoveries()...) // Last, since gossip drops what exceeds its limit.
 	own, before := c.dated(now, conditions), c.ownConditions()
 	c.conditions.Store(&own)
 	if !slices.EqualFunc(own, before, func(a, b cluster.HealthCondition) bool { return a.ID == b.ID }) { // Texts may contain numbers that change all the time.
 		signal(c.conditionsChanged)
 	}
-	list := c.steady.Look(now, List(c.known(c.opts.Clock.Now(), own)))
+	list := c.steady.Look(now, c.withoutPremature(now, List(c.known(c.opts.Clock.Now(), own))))
 	mute(list, c.opts.File().Barograph.Problems.Mute)
 	c.list.Store(&list)
 	c.log.update(c.opts.Logger, list)

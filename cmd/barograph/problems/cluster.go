@@ -110,7 +110,7 @@ func (l *list) shards() {
 			Mend: l.start(),
 		})
 	}
-	if s.Thin > 0 && len(l.down) == 0 {
+	if !l.fewNodes() && s.Thin > 0 && len(l.down) == 0 {
 		l.add(Problem{
 			ID:   "shards-thin",
 			Text: fmt.Sprintf("%s have fewer than %d replicas. Writes and queries continue.", upper(l.some(s.Thin)), min(s.ReplicationFactor, len(s.Nodes))),
@@ -182,7 +182,7 @@ func (l *list) nodes() {
 		case n.Health != "alive":
 			l.isDown(n, Problem{
 				ID: "node-dead", Since: n.Since, Text: fmt.Sprintf("%s is dead: it does not answer at %s.", n.Name, n.Address),
-				Mend: "Start it again. If its process is running, it may be hung or still replaying its write-ahead log, or the network between the nodes may be down.",
+				Mend: "Start it again. If its process is running, it may be hung or still replaying its write-ahead log, or the others may not reach its gossip port (11015 by default).",
 			})
 		case slices.Contains(l.Silent, n.ID) && !slices.ContainsFunc(n.Conditions, comesOrGoes) && !l.hasBrokenLink(n.ID):
 			l.add(Problem{

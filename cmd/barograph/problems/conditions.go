@@ -26,6 +26,9 @@ var describers = map[string]func(l *list, n *cluster.NodeStatus, s Condition) Pr
 		}
 		if why != "" {
 			p.Severity, p.Text, p.Mend = Warning, fmt.Sprintf("%s is not ready: %s.", n.Name, strings.TrimSuffix(why, ".")), "Check its cluster flags, and that the nodes can reach each other on both cluster ports. Its /-/ready endpoint has the full reason."
+			if time.Since(s.Since).Abs() < soon { // Every new node waits for a moment.
+				p.Severity = Info
+			}
 		}
 		return p
 	},
@@ -39,6 +42,11 @@ var describers = map[string]func(l *list, n *cluster.NodeStatus, s Condition) Pr
 	addressUnusable:  describeAddressUnusable,
 	udpBlocked:       describeUDPBlocked,
 	nameShared:       describeNameShared,
+
+	nodeDetached:   describeNodeDetached,
+	clusterRenamed: describeClusterRenamed,
+	factorDiffers:  describeFactorDiffers,
+	sendersCollide: describeSendersCollide,
 
 	raftStateFailed:     describeRaftStateFailed,
 	alertmanagerConfig:  describeAlertmanagerConfig,

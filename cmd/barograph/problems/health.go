@@ -2,6 +2,9 @@ package problems
 
 import (
 	"context"
+	"net"
+	"net/url"
+	"os"
 	gometrics "runtime/metrics"
 	"time"
 
@@ -19,16 +22,35 @@ const publishInterval = 5 * time.Second
 func (m *Monitor) health() cluster.NodeHealth {
 	o := &m.opts
 	h := cluster.NodeHealth{
-		Web: o.ExternalURL, Memory: cluster.Memory{Used: memoryInUse(), Limit: int64(o.Memory)}, Conditions: m.ownConditions(),
+		Web: m.webURL(), Memory: cluster.Memory{Used: memoryInUse(), Limit: int64(o.Memory)}, Conditions: m.ownConditions(),
 		AccessControl: o.File().Users() != nil, ClusterTLS: o.Flags.Cluster.TLSCertFile != "", ExternalLabels: describeLabels(o.File().ExternalLabels()),
 	}
 	if r := o.Retention(); !r.Joining {
 		h.Retention = r.InForce.Times().String()
 	}
 	if usage, err := o.FS.GetDiskUsage(o.Flags.Storage.Path); err == nil {
-		h.Disk = cluster.Disk{Free: int64(usage.AvailBytes), Total: int64(usage.TotalBytes)}
+		// As in df's percentage, reserved blocks are neither used nor free.
+		h.Disk = cluster.Disk{Free: int64(usage.AvailBytes), Total: int64(usage.UsedBytes + usage.AvailBytes)}
 	}
 	return h
+}
+
+// webURL returns the target of links to this node. Its name need not be that of a host.
+func (m *Monitor) webURL() string {
+	flags, member := m.opts.Flags, m.member.Load()
+	u, err := url.Parse(m.opts.ExternalURL)
+	if err != nil || flags.Web.ExternalURL != "" || member == nil || u.Scheme == "https" { // A certificate needs the name.
+		return m.opts.ExternalURL
+	}
+
+	host, _, _ := net.SplitHostPort(flags.Web.ListenAddresses[0])
+	if host == "" || net.ParseIP(host).IsUnspecified() {
+		host = member.Cluster.AdvertisedHost()
+	}
+	if machine, _ := os.Hostname(); flags.Name != machine && host != "" {
+		u.Host = net.JoinHostPort(host, u.Port())
+	}
+	return u.String()
 }
 
 // memoryInUse is the memory of the process without garbage and memory returned to the operating system.

@@ -8,6 +8,17 @@ import (
 
 var logLevels = map[Severity]slog.Level{Critical: slog.LevelError, Warning: slog.LevelWarn, Info: slog.LevelInfo}
 
+// levelOf keeps planned restarts from filling the log with problems.
+func levelOf(id string, severity Severity) slog.Level {
+	switch {
+	case id == "node-stopped":
+		return slog.LevelInfo
+	case severity == Info && comesOrGoes(Condition{ID: id}):
+		return slog.LevelDebug
+	}
+	return logLevels[severity]
+}
+
 // changeLog logs the start and the end of each problem, so that the log has a history of the list. The zero value is ready for use.
 type changeLog struct {
 	open map[key]loggedProblem
@@ -30,10 +41,10 @@ func (c *changeLog) update(logger *slog.Logger, list []Problem) {
 			logged.severity, logged.text = p.Severity, p.Text
 			entry := logger.With("problem", p.ID, "node", p.Node, "severity", p.Severity, "text", p.Text)
 			if known {
-				entry.Log(ctx, logLevels[p.Severity], "Problem changed its severity")
+				entry.Log(ctx, levelOf(p.ID, p.Severity), "Problem changed its severity")
 			} else {
 				logged.started = time.Now()
-				entry.Log(ctx, logLevels[p.Severity], "Problem started")
+				entry.Log(ctx, levelOf(p.ID, p.Severity), "Problem started")
 			}
 		}
 		open[k] = logged
@@ -43,7 +54,7 @@ func (c *changeLog) update(logger *slog.Logger, list []Problem) {
 	for k, logged := range c.open {
 		if _, stays := open[k]; !stays {
 			duration := time.Since(logged.started).Round(time.Second)
-			logger.Log(ctx, logLevels[logged.severity], "Problem ended", "problem", k.id, "node", k.node, "duration", duration, "was", logged.text)
+			logger.Log(ctx, levelOf(k.id, logged.severity), "Problem ended", "problem", k.id, "node", k.node, "duration", duration, "was", logged.text)
 		}
 	}
 	c.open = open

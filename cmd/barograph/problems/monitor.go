@@ -19,6 +19,7 @@ import (
 	"github.com/barograph-db/barograph/ruler/alertmanager"
 	"github.com/barograph-db/barograph/ruler/ledger"
 	"github.com/barograph-db/barograph/storage"
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 const (
@@ -53,6 +54,8 @@ type Monitor struct {
 	backupError   atomic.Pointer[func() string]
 	engine        atomic.Pointer[querier.Engine]
 	lostParts     atomic.Pointer[func() []storage.LostPart]
+	formerCluster atomic.Pointer[string]
+	colliding     atomic.Pointer[func() (series.Labels, bool)]
 	queryLogError atomic.Pointer[func() error]
 
 	alertmanager      atomic.Pointer[func() alertmanager.Status]

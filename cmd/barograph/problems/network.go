@@ -50,15 +50,15 @@ func firstAndOthers(s Condition) string {
 
 func describeAddressUnusable(_ *list, n *cluster.NodeStatus, s Condition) Problem {
 	return Problem{
-		Text: fmt.Sprintf("%s %s. Other nodes cannot reach it there.", n.Name, s.Text),
-		Mend: "Restart it with --cluster.advertise-host set to an IP address that the other nodes can reach. A host name may resolve to loopback through /etc/hosts.",
+		Text: fmt.Sprintf("%s %s.", n.Name, s.Text),
+		Mend: "Give each node a --cluster.advertise-host that is its own, and that the others can reach. A host name may resolve to loopback through /etc/hosts.",
 	}
 }
 
 func describeUDPBlocked(_ *list, n *cluster.NodeStatus, s Condition) Problem {
 	return Problem{
 		Text: fmt.Sprintf("%s reaches %s over TCP, but not over UDP. Gossip is slower, and these nodes cannot compare their clocks.", n.Name, firstAndOthers(s)),
-		Mend: "Open the port of --cluster.gossip-address for UDP as well as TCP, in both directions.",
+		Mend: "Open the port of --cluster.gossip-address for UDP as well as TCP, in both directions, and check --cluster.advertise-host.",
 	}
 }
 

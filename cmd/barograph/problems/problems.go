@@ -139,6 +139,8 @@ var kinds = []kind{
 	{"node-dead", Critical, 0, 0},
 	{nodeDisconnected, Critical, 0, 0},
 	{addressUnusable, Critical, 0, 0},
+	{nodeDetached, Critical, 0, 0},
+	{clusterRenamed, Critical, soon, 0},
 	{"node-incompatible", Critical, 0, 0},
 	{ruleStateFull, Critical, 0, 0},
 	{"rules-fail", Critical, 0, 0},
@@ -170,6 +172,9 @@ var kinds = []kind{
 	{"node-outside", Warning, later, 0},
 	{"node-region", Warning, 0, 0},
 	{duplicateNodeName, Warning, soon, 0},
+	{zonesDiffer, Warning, soon, 0},
+	{factorDiffers, Warning, soon, 0},
+	{tooFewNodes, Warning, soon, 0},
 	{"shards-thin", Warning, soon, 0},
 	{daysUnderReplicated, Warning, soon, 0},
 	{samplesLost, Warning, 0, 0},
@@ -217,6 +222,7 @@ var kinds = []kind{
 	{retentionRulesDiffer, Warning, later, 0},
 	{relabelDropsUsed, Warning, 0, 0},
 	{relabelMerges, Warning, 0, 0},
+	{sendersCollide, Warning, 0, 0},
 	{"overloaded", Warning, soon, soon},
 	{"limit-reached", Warning, 0, 0},
 	{"samples-refused", Warning, later, later},
@@ -265,6 +271,7 @@ func List(k Known) []Problem {
 	l.nodes()
 	l.brokenLinks()
 	l.duplicateNames()
+	l.zones()
 	l.clocks()
 	l.versions()
 	l.upgrade()

@@ -3,6 +3,7 @@ package problems
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/barograph-db/barograph/cluster"
@@ -59,4 +60,18 @@ func describeSlowStart(_ *list, n *cluster.NodeStatus, s Condition) Problem {
 			n.Name, took, s.Text),
 		Mend: fmt.Sprintf("Set --cluster.hold-time=%dm or more on all nodes at their next restart, or add nodes so that each has fewer series.", minutes),
 	}
+}
+
+// withoutPremature leaves out that other nodes are missing while a starting node has had no time to find them.
+func (c *checker) withoutPremature(now time.Time, list []Problem) []Problem {
+	if c.Phase() != Starting || c.member.Load() == nil {
+		return list
+	}
+	if c.joiningSince.IsZero() {
+		c.joiningSince = now
+	}
+	if now.Sub(c.joiningSince) >= checkInterval {
+		return list
+	}
+	return slices.DeleteFunc(list, func(p Problem) bool { return p.ID == "node-dead" || p.ID == "writes-fail" || p.ID == "queries-fail" })
 }

@@ -13,16 +13,24 @@ func CheckTenant(address *url.URL, tenant string) (confirmed bool, _ error) {
 	if tenant == "" {
 		return true, nil
 	}
-	segments := strings.Split(strings.Trim(address.Path, "/"), "/")
-	i := slices.Index(segments, "select")
-	if i < 0 || i == len(segments)-1 {
+	selected := Tenant(address)
+	if selected == "" {
 		return false, nil
 	}
 
 	// The project 0 may be left out.
-	if strings.TrimSuffix(segments[i+1], ":0") == strings.TrimSuffix(tenant, ":0") {
+	if strings.TrimSuffix(selected, ":0") == strings.TrimSuffix(tenant, ":0") {
 		return true, nil
 	}
 	return false, fmt.Errorf("VictoriaMetrics ignores --source.tenant, and this URL selects another tenant than %q; "+
 		"leave out the flag, and use a URL that ends in /select/%s/prometheus", tenant, url.PathEscape(tenant))
+}
+
+// Tenant returns the tenant in a URL of a VictoriaMetrics cluster, or "".
+func Tenant(address *url.URL) string {
+	segments := strings.Split(strings.Trim(address.Path, "/"), "/")
+	if i := slices.Index(segments, "select"); i >= 0 && i < len(segments)-1 {
+		return segments[i+1]
+	}
+	return ""
 }

@@ -18,7 +18,7 @@ var clusterBoard = board{
 			{title: "Query rate", unit: "ops", queries: one(`sum by (instance) (rate(barograph_querier_query_duration_seconds_count{SEL}[$__rate_interval]))`, "{{instance}}")},
 			{title: "Active series", unit: "short", queries: one(`barograph_head_series{SEL}`, "{{instance}}")},
 			{title: "CPU usage", unit: cores, queries: one(`rate(process_cpu_seconds_total{SEL,job="barograph"}[$__rate_interval])`, "{{instance}}")},
-			{title: "Memory usage", unit: "bytes", queries: one(`process_resident_memory_bytes{SEL,job="barograph"}`, "{{instance}}")},
+			{title: "Resident memory", help: "It includes garbage and the program itself, which the Overview page leaves out.", unit: "bytes", queries: one(`process_resident_memory_bytes{SEL,job="barograph"}`, "{{instance}}")},
 			{title: "Free disk space", unit: "bytes", queries: one(`barograph_storage_free_bytes{SEL}`, "{{instance}}")},
 		}},
 		{"Replication", []panel{

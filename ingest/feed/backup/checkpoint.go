@@ -35,6 +35,8 @@ type checkpoint struct {
 	Forked   bool           `json:"forked,omitempty"`
 	Loss     *archive.Range `json:"loss,omitempty"`
 	Unshared int            `json:"unshared,omitempty"`
+	// Partial is set if the manifest records samples that the cluster had lost before.
+	Partial bool `json:"partial,omitempty"`
 }
 
 // checkpointOf returns the checkpoint of a cursor. It is zero if there is none.

@@ -41,7 +41,7 @@ func (b *Backup) status() (status, bool) {
 // metrics are exported only while the node has a destination.
 type metrics struct {
 	status                                         func() (status, bool)
-	age, completeAt, interval, backlog             *prometheus.Desc
+	age, completeAt, interval, backlog, partial    *prometheus.Desc
 	forked, vanished, unshared, lossStart, lossEnd *prometheus.Desc
 
 	rounds                                                                  *prometheus.CounterVec
@@ -60,6 +60,7 @@ func newMetrics(reg prometheus.Registerer, status func() (status, bool)) *metric
 		completeAt: gauge("last_complete_timestamp_seconds", "Unix time at which the last complete backup began; 0 if there is none."),
 		interval:   gauge("interval_seconds", "Configured time between backups."),
 		backlog:    gauge("backlog_seconds", "Length of the time ranges with changes that the last backup did not copy."),
+		partial:    gauge("partial", "1 if the last backup records samples that the cluster had lost before they were backed up."),
 		forked:     gauge("forked", "1 if another cluster with the same ID has written backups too, and the fork has not been resolved."),
 		vanished:   gauge("vanished", "1 if this node, as the leader, cannot complete a backup because earlier ones have vanished from the bucket."),
 		unshared:   gauge("unshared_nodes", "Nodes that do not see the leader's backup in their bucket or directory."),
@@ -91,7 +92,7 @@ func (m *metrics) counters() []prometheus.Collector {
 
 // Describe implements prometheus.Collector.
 func (m *metrics) Describe(out chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{m.age, m.completeAt, m.interval, m.backlog, m.forked, m.vanished, m.unshared, m.lossStart, m.lossEnd} {
+	for _, d := range []*prometheus.Desc{m.age, m.completeAt, m.interval, m.backlog, m.partial, m.forked, m.vanished, m.unshared, m.lossStart, m.lossEnd} {
 		out <- d
 	}
 	for _, c := range m.counters() {
@@ -112,7 +113,7 @@ func (m *metrics) Collect(out chan<- prometheus.Metric) {
 	number := map[bool]float64{true: 1}
 	for d, v := range map[*prometheus.Desc]float64{
 		m.age: s.age.Seconds(), m.completeAt: float64(s.CompleteAt) / 1000, m.interval: s.interval.Seconds(), m.backlog: s.backlog.Seconds(),
-		m.forked: number[s.Forked], m.vanished: number[s.vanished], m.unshared: float64(s.Unshared),
+		m.partial: number[s.Partial], m.forked: number[s.Forked], m.vanished: number[s.vanished], m.unshared: float64(s.Unshared),
 		m.lossStart: float64(loss.Mint) / 1000, m.lossEnd: float64(loss.Maxt) / 1000,
 	} {
 		out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v)

@@ -224,6 +224,7 @@ func (s *session) commit(ctx context.Context, m archive.Manifest, c *catalog.Cat
 	p := &s.checkpoint
 	p.Manifest, p.Location, p.Pending, p.CompleteAt = e.Key, s.location, nil, m.CompleteAt
 	p.Forked, p.Loss, p.Unshared = m.Forked, s.loss(), len(s.unshared)
+	p.Partial = !m.Coverage.Complete()
 	return s.propose(ctx, s.cursor, *p)
 }
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"strings"
 	"time"
 
 	"github.com/prometheus/common/model"
@@ -84,6 +85,25 @@ func (s *Site) needsForce(v view) error {
 		return fmt.Errorf("this site %s, so queries would lose history; to switch all the same, add --force", shorter)
 	}
 	return nil
+}
+
+// promotionRisk returns a harm of which an operator is only warned, or "".
+func (s *Site) promotionRisk(m standby.Cursor, v view) string {
+	isDrill := s.watcher.settings().Silent && !s.active()
+	if m.IsPrimary() || m.Site.Phase != "" || isDrill {
+		return ""
+	}
+
+	if primary := v.primary(); primary != nil {
+		if obstacle := s.obstacle(primary); obstacle != "" {
+			return "the primary may not hand over, because " + obstacle + ". Both sites would then be primaries."
+		}
+	} else if former := v.site(m.Primary); former != nil {
+		if shorter := s.shorterRetention(former); shorter != "" {
+			return "this site " + strings.Replace(shorter, "the primary", "the former primary", 1) + ", so queries would lose history."
+		}
+	}
+	return ""
 }
 
 // begin takes the first step of a promotion.

@@ -18,7 +18,7 @@ func (s *Site) Report() *sitestatus.Report {
 	m, v := s.cursor(), s.watcher.view()
 	r := &sitestatus.Report{
 		Region: s.opts.Region, Term: m.Site.Term, Phase: string(m.Site.Phase), Abandoned: m.Site.Abandoned,
-		Unmerged: m.Site.Resigned != 0, BacklogSeconds: int64(m.BacklogLength().Seconds()),
+		Unmerged: m.Site.Resigned != 0, BacklogSeconds: int64(m.BacklogLength().Seconds()), PromotionRisk: s.promotionRisk(m, v),
 	}
 	for _, text := range s.watcher.settings().URLs {
 		r.Follows = append(r.Follows, withoutCredentials(text))

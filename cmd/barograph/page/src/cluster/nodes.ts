@@ -139,7 +139,7 @@ export function workOf(n: Node, all: Nodes): string[] {
   }
   const going = n.state === 'draining' ? n.replicas : n.leaving
   if (going > 0) work.push(`Handing over ${plural(going, 'shard')}${left(Math.max(0, ...all.nodes.map((o) => o.secondsLeft ?? 0)))}`)
-  else if (n.state === 'draining' && n.health === 'alive') work.push('No shards left: safe to stop')
+  else if (n.state === 'draining' && n.health === 'alive') work.push(n.replicas > 0 ? 'No other node can take its shards' : 'No shards left: safe to stop')
   const repair = isLive(n) && n.repair
   if (repair && repair.bytes > 0) work.push(`Fetching ${showBytes(repair.bytes)} from other nodes${left(repair.secondsLeft)}`)
   if (repair && repair.gaps > 0) work.push(`Repairing ${plural(repair.gaps, 'gap')} of ${showSpan(Math.max(repair.days * 86400e3, 60e3), 2)}${left(repair.secondsLeft)}`)
@@ -168,7 +168,7 @@ export function meaning(s: Nodes): { text: string; tone: Tone } {
   const lost = [s.unwritable && `${s.unwritable} cannot accept writes`, s.unreadable && `${s.unreadable} cannot serve recent samples`].filter(Boolean)
   if (lost.length > 0) return { tone: 'bad', text: `Of ${s.shards} shards, ${lost.join(' and ')}, because too few of their replicas are alive.` }
   const holders = s.nodes.filter((n) => n.health === 'alive' && n.replicas > 0)
-  const most = Math.min(s.replicationFactor, s.nodes.filter((n) => n.state === 'active').length)
+  const most = Math.min(s.replicationFactor, s.nodes.filter((n) => n.state !== 'outside').length)
   const has = s.thin ? `${s.thin} of ${s.shards} shards have fewer than ${plural(most, 'replica')}` : `Each shard has ${plural(most, 'replica')}`
   const needed = holders.filter((n) => fails([n]))
   if (needed.length > 0) {

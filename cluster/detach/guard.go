@@ -1,0 +1,139 @@
+package detach
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"path/filepath"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/cluster/durable"
+	"github.com/barograph-db/barograph/cluster/protocol"
+	"github.com/barograph-db/barograph/cluster/rpc"
+	"github.com/barograph-db/barograph/cluster/trust"
+)
+
+const (
+	fileName     = "membership"
+	fileVersion  = 1
+	maxFileBytes = 64 << 10
+)
+
+type record struct {
+	Cluster    string `json:"cluster"`
+	CertFile   string `json:"tls_cert_file,omitempty"`
+	KeyFile    string `json:"tls_key_file,omitempty"`
+	CAFile     string `json:"tls_ca_file,omitempty"`
+	ServerName string `json:"tls_server_name,omitempty"`
+	// Detached is set once the node has run standalone, and Unconfirmed while that may be a mistake.
+	Detached    bool `json:"detached,omitempty"`
+	Unconfirmed bool `json:"unconfirmed,omitempty"`
+}
+
+// Guard knows the membership of a data directory.
+type Guard struct {
+	fs             vfs.FS
+	dir            string
+	saved, current record
+}
+
+// Open reads the record, if there is one.
+func Open(fs vfs.FS, dir string) *Guard {
+	g := &Guard{fs: fs, dir: dir}
+	text, err := durable.Read(fs, fs.PathJoin(dir, fileName), maxFileBytes)
+	if err != nil || durable.DecodeChecked(text, fileVersion, &g.saved) != nil {
+		g.saved = record{}
+	}
+
+	g.current = g.saved
+	version, _ := protocol.ReadCached(fs, dir) // The node reports that error later.
+	g.current.Cluster = cmp.Or(version.Cluster, g.saved.Cluster)
+	return g
+}
+
+// Cluster returns the name of the cluster of which the node was last a member, or "".
+func (g *Guard) Cluster() string { return g.current.Cluster }
+
+// IsDetached reports whether the node has run standalone since it was a member.
+func (g *Guard) IsDetached() bool { return g.current.Detached }
+
+// IsUnconfirmed reports whether it runs standalone although its cluster may count on it.
+func (g *Guard) IsUnconfirmed() bool { return g.current.Unconfirmed }
+
+// Start describes a start without --cluster.name.
+type Start struct {
+	// OnPurpose is --cluster.detach.
+	OnPurpose bool
+	// RanStandalone is set if the directory has the state of a standalone node.
+	RanStandalone bool
+	// Network is nil for that of the machine.
+	Network rpc.Network
+}
+
+// CheckStandalone returns an error if the node must not start. It changes no file, so the caller must Save before it accepts writes.
+func (g *Guard) CheckStandalone(ctx context.Context, s Start) error {
+	remembered, wasMember := cluster.Remember(g.fs, g.dir)
+	if !wasMember {
+		return nil
+	}
+
+	g.current.Detached = true
+	if s.OnPurpose {
+		g.current.Unconfirmed = false
+	}
+	if s.OnPurpose || s.RanStandalone {
+		return nil
+	}
+
+	countsOn, isKnown := remembered.Inquire(ctx, g.rpcOptions(s.Network))
+	if countsOn {
+		return fmt.Errorf("%s belongs to a member of the cluster %q, which is running and counts on it, but --cluster.name is missing. "+
+			"Restore the --cluster flags; the packages have them in /etc/default/barograph or /etc/sysconfig/barograph. "+
+			"To run it as a standalone node on purpose, start it once with --cluster.detach", g.dir, g.current.Cluster)
+	}
+	g.current.Unconfirmed = !isKnown
+	return nil
+}
+
+func (g *Guard) rpcOptions(network rpc.Network) rpc.Options {
+	r := &g.current
+	opts := rpc.Options{Identity: rpc.Identity{Cluster: r.Cluster}, Network: network}
+	if network == nil {
+		opts.Network = rpc.TCP{}
+	}
+	store, err := trust.Open(trust.Options{CertFile: r.CertFile, KeyFile: r.KeyFile, CAFile: r.CAFile, ServerName: r.ServerName})
+	if err == nil && store.TLS() {
+		opts.ServerTLS, opts.ClientTLS = store.ServerTLS, store.ClientTLS
+	}
+	return opts
+}
+
+// Attach saves the flags of a member. If the node IsDetached, the caller must first have recorded gaps for its peers.
+func (g *Guard) Attach(name string, tls trust.Options) error {
+	g.current = record{
+		Cluster:  name,
+		CertFile: absolute(tls.CertFile), KeyFile: absolute(tls.KeyFile), CAFile: absolute(tls.CAFile), ServerName: tls.ServerName,
+	}
+	return g.Save()
+}
+
+func absolute(path string) string {
+	if abs, err := filepath.Abs(path); err == nil && path != "" {
+		return abs
+	}
+	return path
+}
+
+// Save writes the record if it has changed. The caller must hold the lock of the directory.
+func (g *Guard) Save() error {
+	if g.current == g.saved {
+		return nil
+	}
+	if err := durable.Replace(g.fs, g.fs.PathJoin(g.dir, fileName), durable.EncodeChecked(fileVersion, g.current)); err != nil {
+		return fmt.Errorf("record the node's membership: %w", err)
+	}
+	g.saved = g.current
+	return nil
+}
