@@ -71,8 +71,11 @@ func (c counterSet) write(ctx context.Context, s *server) error {
 			samples[j] = sample{at.UnixMilli() + int64(host), float64(100*j + (i+j*j)%97)}
 		}
 		labels := appendWireLabels(nil, []label{
-			{"__name__", c.name}, {"device", fmt.Sprint("d", i%seriesPerHost)}, {"instance", fmt.Sprint("host-", host)},
-			{"job", "node"}, {"namespace", fmt.Sprint("team-", host%20)},
+			{"__name__", c.name},
+			{"device", fmt.Sprint("d", i%seriesPerHost)},
+			{"instance", fmt.Sprint("host-", host)},
+			{"job", "node"},
+			{"namespace", fmt.Sprint("team-", host%20)},
 		})
 		request = appendTimeSeries(request, labels, samples...)
 

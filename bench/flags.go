@@ -20,6 +20,7 @@ type settings struct {
 	rules            ruleRun
 	scrapes          scrapeRun
 	pushes           pushRun
+	flink            flinkRun
 	remoteWrite      remoteWriteRun
 	remoteWriteParts string
 	backup           backupRun
