@@ -13,13 +13,14 @@ import (
 
 	_ "github.com/barograph-db/barograph/cmd/barograph/hangup" // ignores SIGHUP until serve handles it
 	"github.com/barograph-db/barograph/cmd/barograph/promflags"
+	"github.com/barograph-db/barograph/cmd/internal/buildversion"
 )
 
 func main() {
 	if len(os.Args) > 1 && (os.Args[1] == "serve" || promflags.Recognize(os.Args[1:])) {
 		slacken()
 	}
-	nameVersion()
+	buildversion.Set()
 	os.Exit(run(os.Args[1:], streams{out: os.Stdout, err: os.Stderr}))
 }
 

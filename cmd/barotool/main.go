@@ -6,20 +6,15 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"runtime/debug"
-	"strings"
 
 	"github.com/alecthomas/kingpin/v2"
 	"github.com/prometheus/common/version"
+
+	"github.com/barograph-db/barograph/cmd/internal/buildversion"
 )
 
 func main() {
-	if version.Version == "" { // built without the Makefile
-		version.Version = "0.0.0-dev"
-		if info, ok := debug.ReadBuildInfo(); ok && strings.HasPrefix(info.Main.Version, "v") {
-			version.Version = info.Main.Version[1:]
-		}
-	}
+	buildversion.Set()
 	os.Exit(run(os.Args[1:], os.Stdout, os.Stderr))
 }
 

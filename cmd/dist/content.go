@@ -10,6 +10,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -55,8 +56,8 @@ func (r *release) shared(ctx context.Context, work string) ([]file, error) {
 	return slices.Concat(all, manual, printed), err
 }
 
-// manualFiles returns the manual, to which messages refer, and the changelog. The examples and dashboards are also at the top,
-// since they are meant to be used.
+// manualFiles returns the manual, to which messages refer, and the pages beside it. The examples and dashboards are also at
+// the top, since they are meant to be used.
 func (r *release) manualFiles() (all []file, _ error) {
 	checkout := os.DirFS(r.root)
 	add := func(path string, d fs.DirEntry, err error) error {
@@ -65,18 +66,46 @@ func (r *release) manualFiles() (all []file, _ error) {
 		}
 		body, err := fs.ReadFile(checkout, path)
 		all = append(all, file{path: path, mode: 0o644, body: body})
-		if strings.HasPrefix(path, "docs/examples/") || strings.HasPrefix(path, "docs/grafana/") {
+		isForUse := strings.HasPrefix(path, "docs/examples/") || strings.HasPrefix(path, "docs/grafana/")
+		if isForUse && filepath.Ext(path) != ".md" {
 			all = append(all, file{path: strings.TrimPrefix(path, "docs/"), mode: 0o644, body: body})
 		}
 		return err
 	}
 
-	for _, top := range []string{"CHANGELOG.md", "docs"} {
+	for _, top := range []string{"CHANGELOG.md", "CONTRIBUTING.md", "README.md", "SECURITY.md", "docs"} {
 		if err := fs.WalkDir(checkout, top, add); err != nil {
 			return nil, err
 		}
 	}
+	unlinkSources(all)
 	return all, nil
+}
+
+// relativeLink matches a link to another file. Its groups are the text and the path.
+var relativeLink = regexp.MustCompile(`\[([^][]*)\]\(([\w./-]+)(?:#[^)]*)?\)`)
+
+// unlinkSources replaces the links to files that only a checkout has with their text.
+func unlinkSources(files []file) {
+	packed := map[string]bool{}
+	for _, f := range files {
+		for name := f.path; name != "."; name = path.Dir(name) {
+			packed[name] = true
+		}
+	}
+
+	for i, f := range files {
+		if path.Ext(f.path) != ".md" {
+			continue
+		}
+		files[i].body = relativeLink.ReplaceAllFunc(f.body, func(link []byte) []byte {
+			parts := relativeLink.FindSubmatch(link)
+			if packed[path.Join(path.Dir(f.path), string(parts[2]))] {
+				return link
+			}
+			return parts[1]
+		})
+	}
 }
 
 // tarball writes files below a folder that is named after the tarball.

@@ -26,6 +26,9 @@ var places = []struct{ from, to string }{
 	{"man/", "/usr/share/man/man1/"},
 	{"docs/", "/usr/share/doc/barograph/docs/"},
 	{"CHANGELOG.md", "/usr/share/doc/barograph/CHANGELOG.md"},
+	{"CONTRIBUTING.md", "/usr/share/doc/barograph/CONTRIBUTING.md"},
+	{"README.md", "/usr/share/doc/barograph/README.md"},
+	{"SECURITY.md", "/usr/share/doc/barograph/SECURITY.md"},
 	{"grafana/", "/usr/share/barograph/grafana/"},
 	{"examples/", "/usr/share/barograph/examples/"},
 }

@@ -49,6 +49,13 @@ func TestGoInstall(t *testing.T) {
 	require.Contains(t, command(t, filepath.Join(bin, "barograph"), "--version"), "barograph, version "+strings.TrimPrefix(version, "v")+" ")
 }
 
+func TestGoInstallFromAClone(t *testing.T) {
+	clone, bin := t.TempDir(), t.TempDir()
+	command(t, "git", "clone", "--quiet", "--no-tags", "../..", clone)
+	command(t, "env", "GOBIN="+bin, "GOFLAGS=-trimpath", "go", "-C", clone, "install", "./cmd/barograph")
+	require.Contains(t, command(t, filepath.Join(bin, "barograph"), "--version"), "barograph, version "+strings.TrimSpace(readFile(t, "../../VERSION"))+"+")
+}
+
 // A clone in another folder gives the same bytes.
 func TestSameBytes(t *testing.T) {
 	if command(t, "git", "-C", "../..", "status", "--porcelain") != "" {

@@ -27,7 +27,7 @@ const (
 )
 
 // ciFolders matches the packages whose quick tests run for every change.
-var ciFolders = regexp.MustCompile(`^(storage|cluster|ingest|querier|ruler|cmd/barograph/(access|config|export|internal|problems))(/|$)`)
+var ciFolders = regexp.MustCompile(`^(storage|cluster|ingest|querier|ruler|cmd/internal|cmd/barograph/(access|config|export|internal|problems))(/|$)`)
 
 // ciTests run for every change too. With `make check test`, they have to end within 20 minutes
 // on two cores, and within 35 if nothing is compiled yet.
