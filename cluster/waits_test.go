@@ -27,12 +27,12 @@ func TestWaiting(t *testing.T) {
 		{waiting{join: join, expect: 3, members: []member{alive(2), alive(3)}}, "waiting to form the cluster with n2, n3"},
 		{waiting{join: join, members: []member{alive(2), dead(3, epochOne)}}, "waiting for a cluster to join: none of the nodes it sees is in one (n2). " +
 			"Start the initial nodes with --cluster.bootstrap-expect set to their number"},
-		{waiting{join: join, members: []member{of(clusterA, alive(2))}}, "waiting for the leader to add this node to the cluster; it sees n2. If this takes more than a few seconds, run barograph cluster status against one of them"},
+		{waiting{join: join, members: []member{of(clusterA, alive(2))}}, "waiting for the leader to add this node to the cluster; it sees n2. If this takes more than a few seconds, check that they can connect to its --cluster.rpc-address, and run barograph cluster status against one of them"},
 		{waiting{join: join, clusterID: clusterA, members: []member{of(clusterA, alive(2))}}, "waiting to be added again: the cluster removed this node while it was down"},
 		{waiting{join: join, members: []member{of(clusterA, alive(2)), bringing(1)}}, "this node has samples from before it joined a cluster; " +
-			"to keep them it is not added. Move its data directory away, restart it, and then run barograph import with that directory"},
+			"to keep them it is not added. Move its data directory away, restart it, and then run barograph import with that directory. " + packageSteps},
 		{waiting{join: join, expect: 2, members: []member{bringing(2), bringing(1)}}, "no cluster can form, because several nodes already have samples. " +
-			"Move their data directories away, restart them, and then run barograph import with all these directories. The nodes are n1, n2"},
+			"Move their data directories away, restart them, and then run barograph import with all these directories. The nodes are n1, n2, of which one may keep its directory. " + packageSteps},
 	} {
 		tc.w.self = node(1).ID
 		tc.w.members = append([]member{alive(1)}, tc.w.members...)

@@ -94,6 +94,9 @@ func (s *sink) Accept(_ string, level hclog.Level, msg string, args ...any) {
 
 func levelOf(level hclog.Level, msg string, args []any) slog.Level {
 	if to, ok := usual[msg]; ok {
+		if about(args, io.EOF) || about(args, raft.ErrTransportShutdown) { // After a crash, the next attempt warns.
+			return slog.LevelDebug
+		}
 		return to
 	}
 	switch {

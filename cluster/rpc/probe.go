@@ -57,7 +57,7 @@ func (t *Transport) Probe(ctx context.Context, to Peer) (Fault, error) {
 	}
 
 	c := t.newConn(raw)
-	defer c.Close()
+	defer func() { _ = c.Close() }()
 	err = c.within(ctx, ProbeTimeout, func() error {
 		if err := t.secureClient(ctx, c); err != nil {
 			return err
@@ -98,7 +98,7 @@ func isTimeout(err error) bool {
 }
 
 func (t *Transport) serveProbe(ctx context.Context, c *conn) {
-	defer c.Close()
+	defer func() { _ = c.Close() }()
 	_ = c.within(ctx, t.opts.HandshakeTimeout, func() error { // The peer notices a failure.
 		_, err := io.CopyN(c, c, probeBytes)
 		return err

@@ -214,10 +214,8 @@ func TestPrintGaps(t *testing.T) {
 	all := "c\\x1b[2J may lack samples from the beginning to now\n"
 	require.Equal(t, `
 a may lack samples from the beginning to 2026-01-02T03:04:05Z
-a may lack samples from 2026-01-02T03:04:05Z to now
 `+strings.Repeat(all, 5)+`c\x1b[2J may lack samples in 2 more time ranges
-This is expected while a node is down, and does not mean that samples are lost: the others cannot ask it what it has
-accepted for them, and allow an hour for late samples. Queries for these times also read other replicas.
+This is expected while a node is down, and does not mean that samples are lost. Queries for these times read other replicas.
 `, after)
 }
 

@@ -23,7 +23,7 @@ func TestFishCompletion(t *testing.T) {
 	fish := testenv.Program(t, "fish")
 	for line, want := range map[string]string{
 		"barograph ser":                        "serve\tRun a node.",
-		"barograph cluster ":                   "drain\tMove all shards off a node, so that it can be stopped safely.",
+		"barograph cluster ":                   "drain\tMove all shards off a node, so that it can be removed for good. A restart needs no drain.",
 		"barograph query range --format=":      "--format=json\tOutput format: table, json or csv.",
 		"barograph query range --format ":      "json\tOutput format: table, json or csv.",
 		"barograph check rules completion_tes": "completion_test.go",

@@ -29,7 +29,6 @@ func TestParseTime(t *testing.T) {
 		"2026-12-20":          "neither RFC 3339 nor seconds since 1970; write it like 2026-12-20T00:00:00Z",
 		"2026-12-20 12:30:00": "write it like 2026-12-20T12:30:00Z",
 		"yesterday":           "write it like 2026-12-23T15:04:05Z",
-		"now-1h":              "write it like 2026-12-23T15:04:05Z",
 		"NaN":                 "neither RFC 3339",
 	} {
 		_, err := parseTime("start", text, now)

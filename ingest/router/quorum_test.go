@@ -269,7 +269,7 @@ func TestContextEnds(t *testing.T) {
 	err := <-failed
 	require.ErrorIs(t, err, cause)
 	require.Empty(t, failedNodes(t, err))
-	require.ErrorContains(t, err, "a ack, b wait, c wait: pending 1 of 2")
+	require.ErrorContains(t, err, "need 2, but a succeeded, b has not answered, c has not answered")
 	require.Equal(t, 1.0, testutil.ToFloat64(g.metrics.canceled))
 	g.peers[id(1)].set(func(p *peer) { p.err = errFake })
 	b.give()

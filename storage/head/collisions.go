@@ -28,8 +28,9 @@ type collisionWatch struct {
 	ref         series.Ref
 	first, last time.Time
 	count       int
-	// newest is the timestamp of the series' last sample at the last collision.
-	newest int64
+	// newest and openLen describe the series' open chunk at the last collision.
+	newest  int64
+	openLen int
 }
 
 func (w *collisionWatch) isIdle(now time.Time) bool { return now.Sub(w.last) > collisionPause }
@@ -56,10 +57,12 @@ func (b *batch) watchCollision(p *page, ref series.Ref, s series.Sample) {
 		return
 	}
 
-	if isIdle {
+	// Senders with equal timestamps conflict at each of them. Two nodes do so only once, when one takes over a target.
+	isIsolated := s.T == newest && p.openLen(j) > w.openLen+1
+	if isIdle || isIsolated {
 		w.ref, w.first, w.count = ref, b.now, 0
 	}
-	w.last, w.newest = b.now, newest
+	w.last, w.newest, w.openLen = b.now, newest, p.openLen(j)
 	w.count++
 }
 

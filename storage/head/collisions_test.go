@@ -18,12 +18,14 @@ func TestColliding(t *testing.T) {
 		// The second sender's samples are behind the first one's, and have larger values.
 		behind   time.Duration
 		larger   float64
+		skips    int // rounds between two of them
 		isHint   bool
 		collides bool
 	}{
 		"interleaved":       {behind: 1700 * time.Millisecond, larger: 1000, collides: true},
 		"winning conflicts": {larger: 1000, collides: true},
 		"losing conflicts":  {larger: -1000, collides: true},
+		"handovers":         {larger: 1000, skips: 1},
 		"retries":           {},
 		"a delayed copy":    {behind: interval, larger: -1},
 		"equal values":      {behind: time.Second},
@@ -40,7 +42,9 @@ func TestColliding(t *testing.T) {
 			var example series.Labels
 			for began, v := time.Now(), 5000.0; time.Since(began) < 3*time.Minute; v++ {
 				write(time.Now(), v, false)
-				write(time.Now().Add(-c.behind), v+c.larger, c.isHint)
+				if int(v)%(c.skips+1) == 0 {
+					write(time.Now().Add(-c.behind), v+c.larger, c.isHint)
+				}
 				var collides bool
 				example, collides = h.Colliding()
 				require.Equal(t, c.collides && time.Since(began) >= time.Minute, collides, "%s after %s", name, time.Since(began))

@@ -8,9 +8,9 @@ import (
 
 	"github.com/prometheus/prometheus/model/histogram"
 	"github.com/prometheus/prometheus/model/labels"
+	"github.com/prometheus/prometheus/model/value"
 
 	"github.com/barograph-db/barograph/storage/tasks"
-	"github.com/prometheus/prometheus/model/value"
 )
 
 // Fingerprint is xxHash64 of the canonical label bytes of a series.

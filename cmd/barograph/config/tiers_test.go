@@ -55,7 +55,7 @@ func TestTiersInFile(t *testing.T) {
 
 	for text, why := range map[string]string{
 		"tiers: 1y":         "line 1: tiers are written as {5m: 1y}",
-		"tiers:\n  2h: 1y":  `line 2: windows of "2h" are not known`,
+		"tiers:\n  2h: 1y":  `line 2: the resolution "2h" is not supported`,
 		"tiers:\n  5m: 1yr": "line 2: ",
 	} {
 		require.ErrorContains(t, yaml.Unmarshal([]byte(text), &r), why)

@@ -1,10 +1,13 @@
 package node
 
 import (
+	"context"
 	"math"
+	"path/filepath"
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/detach"
+	"github.com/barograph-db/barograph/cluster/placement"
 )
 
 // checkMembership runs before any file is changed.
@@ -26,14 +29,32 @@ func (s *stack) checkMembership(c *scope) error {
 	return nil
 }
 
-// recordMembership also has the peers fetch what this node has accepted as a standalone one.
-func (s *stack) recordMembership() error {
+// recordMembership also makes up for a time in which the node has run standalone.
+func (s *stack) recordMembership(ctx context.Context) error {
 	if p := s.member.cluster.Placement(); p != nil && s.guard.IsDetached() {
-		s.logger.Warn("This node has run without its cluster; the other replicas now fetch the samples that only it has")
-		latest := s.clock.Now().Add(time.Duration(s.options.Limits.FutureTolerance))
-		if err := s.member.outbox.Lose(p.Peers(s.peers.Self()), math.MinInt64, latest.UnixMilli()); err != nil {
+		if err := s.reattach(ctx, p); err != nil {
 			return err
 		}
 	}
 	return s.guard.Attach(s.cfg.Cluster.Name, s.cfg.Cluster.Trust())
+}
+
+func (s *stack) reattach(ctx context.Context, p *placement.Placement) error {
+	s.logger.Warn("This node has run without its cluster; all replicas of its shards are now repaired")
+	self, latest := s.peers.Self(), s.clock.Now().Add(time.Duration(s.options.Limits.FutureTolerance))
+	replicas := append(p.Peers(self), self) // This one may have deleted samples.
+	if err := s.member.outbox.Lose(replicas, math.MinInt64, latest.UnixMilli()); err != nil {
+		return err
+	}
+	if len(p.Nodes) <= p.Factor {
+		return nil
+	}
+
+	// Samples of other shards are about to be dropped, and its own may have moved meanwhile.
+	name, err := s.db.Snapshot(ctx, false)
+	if err == nil {
+		s.logger.Error("The cluster lacks what this node has accepted for the shards of others; run barograph import with this snapshot, and then delete it",
+			"snapshot", filepath.Join(s.cfg.Storage.Path, "snapshots", name))
+	}
+	return err
 }

@@ -27,7 +27,6 @@ type slipCluster struct {
 }
 
 func withSlipCluster(t *testing.T, play func(*slipCluster)) {
-	testenv.NoRace(t)
 	bubble.Test(t, func(t *testing.T) {
 		s := newScenario(t, 3, 3)
 		file := "{scrape_configs: [{job_name: a}], barograph: {self_scrape: {enabled: false}}}"
@@ -86,6 +85,7 @@ func (c *slipCluster) requireRefusal(text string) {
 }
 
 func TestMemberRestartsWithAMistake(t *testing.T) {
+	testenv.NoRace(t)
 	testenv.Slow(t)
 	for name, slip := range map[string]struct {
 		edit func(*Config)
@@ -150,6 +150,7 @@ func (c *slipCluster) awaitSymptom(problem, unready string) {
 }
 
 func TestDetachedMemberRejoins(t *testing.T) {
+	testenv.NoRace(t)
 	for _, onPurpose := range []bool{false, true} {
 		withSlipCluster(t, func(c *slipCluster) {
 			n, right := c.victim, c.victim.cfg
@@ -165,6 +166,7 @@ func TestDetachedMemberRejoins(t *testing.T) {
 				c.net.Partition()
 				require.Equal(t, !onPurpose, strings.Contains(c.problemsOf(n), "node-detached"))
 				require.NotContains(t, c.problemsOf(n), "roll back")
+				require.NoError(t, n.request(http.MethodPost, `/api/v1/admin/tsdb/delete_series?match[]=kept{n="1"}`, "", nil))
 				c.writeTo(n)
 				c.writeTo(c.others[0])
 				c.stop(n)
@@ -179,6 +181,7 @@ func TestDetachedMemberRejoins(t *testing.T) {
 }
 
 func TestRemovedMemberStartsStandalone(t *testing.T) {
+	testenv.NoRace(t)
 	withSlipCluster(t, func(c *slipCluster) {
 		c.stop(c.victim)
 		time.Sleep(time.Second)
@@ -192,6 +195,7 @@ func TestRemovedMemberStartsStandalone(t *testing.T) {
 }
 
 func TestUndrain(t *testing.T) {
+	testenv.NoRace(t)
 	withSlipCluster(t, func(c *slipCluster) {
 		for _, lasts := range []time.Duration{0, time.Second, time.Minute, overDropHold} {
 			c.clusterCommand(c.others[0], "drain?node="+c.victim.name, http.StatusOK)
@@ -211,6 +215,7 @@ func TestUndrain(t *testing.T) {
 }
 
 func TestOnlyACrashLogsWarnings(t *testing.T) {
+	testenv.NoRace(t)
 	withSlipCluster(t, func(c *slipCluster) {
 		warnings := func() []string {
 			c.mu.Lock()
@@ -234,6 +239,7 @@ func TestOnlyACrashLogsWarnings(t *testing.T) {
 }
 
 func TestOnlyAReplacementJoinsWithoutAJoinAddress(t *testing.T) {
+	testenv.NoRace(t)
 	withSlipCluster(t, func(c *slipCluster) {
 		n := c.victim
 		c.stop(n)

@@ -238,7 +238,7 @@ func (s *stack) openPeers(c *scope) error {
 		s.versioned.Store(new(upgrade.Cluster(s.member.cluster)))
 		s.retention.Announce(s.member.cluster)
 		s.monitor.WatchCluster(s.member.watched())
-		if err := s.recordMembership(); err != nil { // The disk may be full.
+		if err := s.recordMembership(c.shutdown); err != nil { // The disk may be full.
 			s.logger.Warn("Could not record that this node is a member of its cluster; the next start tries again", "err", err)
 		}
 	}

@@ -27,6 +27,6 @@ func (m *Monitor) collisionConditions() []Condition {
 func describeSendersCollide(_ *list, n *cluster.NodeStatus, s Condition) Problem {
 	return Problem{
 		Text: fmt.Sprintf("Several senders seem to write the same series, so their samples are mixed, and rates are wrong. An example on %s is %s.", n.Name, s.Text),
-		Mend: "Give each sender its own external_labels, or have barograph.ha deduplicate them if they are an HA pair.",
+		Mend: "Give each sender its own external_labels, or have barograph.ha deduplicate them if they are an HA pair. A recording rule or a scrape job of this cluster counts as a sender.",
 	}
 }

@@ -50,7 +50,7 @@ func TestOneDead(t *testing.T) {
 	k.Status.Thin = 256
 	k.Status.Nodes[0].Gaps = []cluster.GapStatus{{From: &now}} // The dead node may have buffered samples for it.
 	require.Equal(t, `critical | node-dead | n3 | n3 is dead: it does not answer at n3:11014. Writes and queries continue without it. | `+
-		`Start it again. If its process is running, it may be hung or still replaying its write-ahead log, or the network between the nodes may be down. If its machine is permanently lost, remove the node so that its shards are copied to other nodes: | `+
+		`Start it again. If its process is running, it may be hung or still replaying its write-ahead log, or the others may not reach its gossip port (11015 by default). If its machine is permanently lost, remove the node so that its shards are copied to other nodes: | `+
 		`barograph cluster remove n3 --url=http://n1:11013
 `, text(List(k)))
 }
@@ -66,8 +66,8 @@ critical | queries-fail |  | Queries for samples since 2026-01-02 03:04:05 UTC g
 critical | voters-no-leader |  | The Raft group has no quorum, with 2 of its 3 voters down. Rules are not evaluated, firing alerts expire in Alertmanager after four minutes or four evaluation intervals, `+
 		`and nodes cannot be added or removed. | Start n2 or n3. Nothing else is needed. If these machines or their disks are permanently lost, this command explains how to recover without them: | `+
 		`barograph cluster recover --url=http://n1:11013
-critical | node-dead | n2 | n2 is dead: it does not answer at n2:11014. | Start it again. If its process is running, it may be hung or still replaying its write-ahead log, or the network between the nodes may be down. | `+`
-critical | node-dead | n3 | n3 is dead: it does not answer at n3:11014. | Start it again. If its process is running, it may be hung or still replaying its write-ahead log, or the network between the nodes may be down. | `+`
+critical | node-dead | n2 | n2 is dead: it does not answer at n2:11014. | Start it again. If its process is running, it may be hung or still replaying its write-ahead log, or the others may not reach its gossip port (11015 by default). | `+`
+critical | node-dead | n3 | n3 is dead: it does not answer at n3:11014. | Start it again. If its process is running, it may be hung or still replaying its write-ahead log, or the others may not reach its gossip port (11015 by default). | `+`
 `, list)
 	require.NotContains(t, list, "continue without it")
 }
@@ -88,7 +88,7 @@ func TestList(t *testing.T) {
 		say  string
 	}{
 		{"stopped", func(_ *Known, _, n3 *cluster.NodeStatus) { n3.Health = "left" }, []string{"warning node-stopped n3"}, "Start it again. If its machine"},
-		{"drained", func(_ *Known, _, n3 *cluster.NodeStatus) { n3.Health, n3.State, n3.Replicas = "left", "draining", 0 }, []string{"info node-stopped n3"}, "It holds no shards."},
+		{"drained", func(_ *Known, _, n3 *cluster.NodeStatus) { n3.Health, n3.State, n3.Replicas = "left", "draining", 0 }, []string{"warning too-few-nodes ", "info node-stopped n3"}, "cluster undrain n3"},
 		{"dead and replaced", func(_ *Known, _, n3 *cluster.NodeStatus) { n3.Health, n3.State, n3.Replicas = "dead", "lost", 0 }, []string{"warning node-dead n3"}, "It holds no shards."},
 		{"stopped and replaced", func(_ *Known, _, n3 *cluster.NodeStatus) { n3.Health, n3.State, n3.Replicas = "left", "lost", 0 }, []string{"warning node-stopped n3"}, "cluster remove n3"},
 		{"one of two voters lost", func(k *Known, n2, n3 *cluster.NodeStatus) {

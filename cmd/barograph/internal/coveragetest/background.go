@@ -87,6 +87,14 @@ func (r reading) restore() outcome {
 	if err != nil {
 		return unexpected("%v", err)
 	}
+	partial := 1.0
+	if newest.Manifest.Coverage.Complete() {
+		partial = 0
+	}
+	if !r.opts.Mixed && !poll(r.patience, func() bool { return r.metric("barograph_backup_partial") == partial }) {
+		return unexpected("has a wrong barograph_backup_partial")
+	}
+
 	plan, err := newest.Plan(ctx, restore.Selection{Span: series.Span{Mint: r.old.UnixMilli(), Maxt: r.old.UnixMilli()}}, math.MinInt64)
 	if err != nil {
 		return unexpected("%v", err)
