@@ -245,6 +245,12 @@ func (c *coresColumn) measureClusters(ctx context.Context) error {
 }
 
 func (c *coresColumn) measureNodes(ctx context.Context, nodes []*server, goal string) error {
+	for _, s := range nodes { // Repair and compactions follow a move.
+		if err := s.quiet(ctx); err != nil {
+			return err
+		}
+	}
+
 	for _, q := range coresYearQueries(c.history) {
 		cost, err := c.repeat(ctx, q, nodes...)
 		if err != nil {
