@@ -2,7 +2,10 @@ package api
 
 import (
 	"bytes"
+	"encoding/binary"
+	"hash/crc32"
 	"io"
+	"net/http/httptest"
 	"testing"
 
 	dto "github.com/prometheus/client_model/go"
@@ -27,4 +30,15 @@ func TestScrapersRejectTheEndOfAFailedFederation(t *testing.T) {
 		}
 		require.NotErrorIs(t, err, io.EOF, format)
 	}
+}
+
+func TestFailedRemoteReadEndsWithinAPayload(t *testing.T) {
+	w := httptest.NewRecorder()
+	(&frameWriter{w: w}).breakOff()
+
+	size, err := binary.ReadUvarint(w.Body)
+	require.NoError(t, err)
+	require.Len(t, w.Body.Next(crc32.Size), crc32.Size)
+	_, err = io.ReadFull(w.Body, make([]byte, size))
+	require.ErrorIs(t, err, io.ErrUnexpectedEOF, "Prometheus takes io.EOF for the end of the response")
 }
