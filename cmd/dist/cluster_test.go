@@ -17,14 +17,14 @@ import (
 
 // packagedNode is a Debian system with the package. A chroot has no systemd, so the test starts and stops the service.
 type packagedNode struct {
-	dir, web, gossip string
-	service          *process
+	dir, web, gossip, rpc string
+	service               *process
 }
 
 func (n *packagedNode) start(t *testing.T) {
 	t.Helper()
 	args := command(t, "chroot", n.dir, "sh", "-c", `. /etc/default/barograph && echo "$ARGS"`)
-	own := fmt.Sprintf(" --node.name=%s --web.listen-address=%[1]s --cluster.gossip-address=%s --cluster.rpc-address=%s", n.web, n.gossip, loopback.Address())
+	own := fmt.Sprintf(" --node.name=%s --web.listen-address=%[1]s --cluster.gossip-address=%s --cluster.rpc-address=%s", n.web, n.gossip, n.rpc)
 	n.service = start(t, serviceCommand(t, n.dir, args+own))
 }
 
@@ -50,7 +50,8 @@ func TestClusterFromPackages(t *testing.T) {
 
 	var nodes []*packagedNode
 	for i := range 3 {
-		n := &packagedNode{dir: debian(t), web: loopback.Address(), gossip: loopback.Address()}
+		host := loopback.Host()
+		n := &packagedNode{dir: debian(t), web: loopback.At(host), gossip: loopback.At(host), rpc: loopback.At(host)}
 		command(t, "cp", built(t, "*_amd64.deb"), filepath.Join(n.dir, "tmp/new.deb"))
 		command(t, "chroot", n.dir, "dpkg", "--install", "/tmp/new.deb")
 		n.start(t)
