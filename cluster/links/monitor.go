@@ -106,7 +106,7 @@ func (m *Monitor) Run(ctx context.Context) error {
 	defer probing.Wait()
 	for backoff.Sleep(ctx, checkInterval) {
 		v := m.exchange()
-		for _, id := range slices.Concat(m.opts.Suspects(), m.newlyReported(v)) {
+		for _, id := range slices.Concat(m.withWitnesses(m.opts.Suspects()), m.newlyReported(v)) {
 			if m.beginProbing(id) {
 				probing.Go(func() { m.keepProbing(ctx, id) })
 			}
@@ -176,6 +176,21 @@ func (m *Monitor) ownLinks() (links []Link) {
 		}
 	}
 	return links
+}
+
+// withWitnesses adds a few other nodes to living suspects. If the fault is this node's own, it then learns that without a second round.
+func (m *Monitor) withWitnesses(suspects []placement.NodeID) []placement.NodeID {
+	const witnesses = 2
+	cluster, p := m.opts.Peers, m.opts.Peers.Placement()
+	isNew := func(id placement.NodeID) bool { return cluster.Alive(id) && m.LastError(id) == nil }
+	if p == nil || !slices.ContainsFunc(suspects, isNew) {
+		return suspects
+	}
+
+	others := slices.DeleteFunc(slices.Clone(p.Peers(cluster.Self())), func(id placement.NodeID) bool {
+		return !cluster.Alive(id) || !m.opts.Reports(id) || slices.Contains(suspects, id)
+	})
+	return append(suspects, others[:min(len(others), witnesses)]...)
 }
 
 // newlyReported returns the ends of the links that have begun to fail. This node may have had no reason to call them.

@@ -86,6 +86,9 @@ func (l *link) broke(err error) {
 	case l.out.overflown():
 		l.fail(lostStalled, errorf(Unavailable, "%s: more than %d bytes are queued for it", l.peer, outMost))
 	case l.ending.Load() || l.atRest():
+		if l.side == dialling && !l.ending.Load() { // The peer may have closed it because it hears nothing from this node.
+			l.t.noteFailed(l.peer.Node)
+		}
 		l.fail(notLost, errRetired)
 	default:
 		l.fail(lostBroken, errorf(Unavailable, "%s: connection lost: %v", l.peer, err))

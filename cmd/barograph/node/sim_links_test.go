@@ -62,6 +62,8 @@ func TestBrokenLinks(t *testing.T) {
 	seed := *simSeed
 	if seed == 0 {
 		simulate(t, "TestBrokenLinks", 2, monthLimit)
+		apart(t, "TestBrokenLinks", monthLimit, "-sim.seed=9816") // A node ignored that its peer had closed an idle link.
+		apart(t, "TestBrokenLinks", monthLimit, "-sim.seed=9909") // A leader probed its second link only after the first was broken.
 		return
 	}
 
