@@ -33,7 +33,7 @@ func TestColliding(t *testing.T) {
 		"hints":             {behind: time.Second, larger: 1000, isHint: true},
 	} {
 		bubble.Test(t, func(t *testing.T) {
-			h := head.New(options())
+			h := head.New(head.Options{OutOfOrderWindow: -1, SlotMillis: 2 * time.Hour.Milliseconds()})
 			refs := mustRefs(t, h, set(1))
 			write := func(at time.Time, v float64, isHint bool) {
 				require.Empty(t, h.Append(&frame.Frame{Refs: refs, Times: []int64{at.UnixMilli()}, Values: []float64{v}, Hint: isHint}))

@@ -93,7 +93,7 @@ func TestList(t *testing.T) {
 		{"stopped and replaced", func(_ *Known, _, n3 *cluster.NodeStatus) { n3.Health, n3.State, n3.Replicas = "left", "lost", 0 }, []string{"warning node-stopped n3"}, "cluster remove n3"},
 		{"one of two voters lost", func(k *Known, n2, n3 *cluster.NodeStatus) {
 			k.Status.Leader, n2.Voter, n3.Health, n3.State = "", false, "dead", "outside"
-		}, []string{"critical voters-no-leader "}, "barograph cluster recover"},
+		}, []string{"critical voters-no-leader ", "warning too-few-nodes "}, "barograph cluster recover"},
 		{"regions", func(k *Known, n2, n3 *cluster.NodeStatus) {
 			n2.Conditions = []Condition{{ID: "region-down", Text: "us"}, {ID: "region-down", Text: "us (copy)"}}
 			n3.Conditions = []Condition{{ID: "region-down", Text: "us"}}
@@ -136,7 +136,7 @@ func TestList(t *testing.T) {
 			k.Silent, n3.Conditions = []string{"id-3"}, []Condition{{ID: "node-starting"}}
 		}, []string{"info node-starting n3"}, "n3 is starting"},
 		{"never seen", func(_ *Known, _, n3 *cluster.NodeStatus) { n3.Health = "unknown" }, []string{"critical node-dead n3"}, "has not been seen"},
-		{"removed", func(_ *Known, _, n3 *cluster.NodeStatus) { n3.Health, n3.State = "dead", "outside" }, nil, ""},
+		{"removed", func(_ *Known, _, n3 *cluster.NodeStatus) { n3.Health, n3.State = "dead", "outside" }, []string{"warning too-few-nodes "}, "Add a node."},
 		{"no leader", func(k *Known, _, _ *cluster.NodeStatus) { k.Status.Leader = "" }, []string{"critical voters-no-leader "}, "The voters elect a leader within seconds"},
 		{"no admin", func(k *Known, _, n3 *cluster.NodeStatus) { k.Admin, n3.Health = false, "dead" }, []string{"critical node-dead n3"}, "--web.enable-admin-api):"},
 		{"clock", func(_ *Known, _, n3 *cluster.NodeStatus) { n3.Clock = &cluster.Clock{Offset: -3600.2, Wrong: true} }, []string{"critical clock-wrong n3"}, "n3 is 1h0m0s behind the clocks of most"},
@@ -145,7 +145,7 @@ func TestList(t *testing.T) {
 		}, []string{"critical clock-wrong n1"}, "n1 is 2s behind the clocks of most"},
 		{"two clocks", func(k *Known, n2, _ *cluster.NodeStatus) {
 			n2.Clock, k.Status.Nodes = &cluster.Clock{Offset: 90}, k.Status.Nodes[:2]
-		}, []string{"warning clocks-differ "}, "The clock of n2 is 1m30s ahead of the clock of n1"},
+		}, []string{"warning clocks-differ ", "warning too-few-nodes "}, "The clock of n2 is 1m30s ahead of the clock of n1"},
 		{
 			"retention", func(_ *Known, n2, n3 *cluster.NodeStatus) { n2.Retention, n3.Retention = "30d", "30d,5m:1y" },
 			[]string{"warning retention-differs "},
@@ -160,12 +160,12 @@ func TestList(t *testing.T) {
 		},
 		{"versions", func(_ *Known, n2, _ *cluster.NodeStatus) { n2.Software = "1.3.0" }, []string{"info versions-differ "}, "n1 and n3 run 1.2.0 and n2 runs 1.3.0."},
 		{"region", func(_ *Known, n2, _ *cluster.NodeStatus) { n2.Region = "us" }, []string{"warning node-region n2"}, "--cluster.region=us"},
-		{"incompatible", func(_ *Known, n2, _ *cluster.NodeStatus) { n2.State, n2.Incompatible = "outside", true }, []string{"critical node-incompatible n2"}, "Upgrade the older"},
-		{"samples", func(_ *Known, n2, _ *cluster.NodeStatus) { n2.State, n2.BringsSamples = "outside", true }, []string{"warning node-outside n2"}, "barograph import"},
-		{"outside", func(_ *Known, n2, _ *cluster.NodeStatus) { n2.State = "outside" }, []string{"warning node-outside n2"}, "has not been added"},
+		{"incompatible", func(_ *Known, n2, _ *cluster.NodeStatus) { n2.State, n2.Incompatible = "outside", true }, []string{"critical node-incompatible n2", "warning too-few-nodes "}, "Upgrade the older"},
+		{"samples", func(_ *Known, n2, _ *cluster.NodeStatus) { n2.State, n2.BringsSamples = "outside", true }, []string{"warning node-outside n2", "warning too-few-nodes "}, "barograph import"},
+		{"outside", func(_ *Known, n2, _ *cluster.NodeStatus) { n2.State = "outside" }, []string{"warning node-outside n2", "warning too-few-nodes "}, "has not been added"},
 		{"joins", func(_ *Known, n2, _ *cluster.NodeStatus) {
 			n2.State, n2.Conditions = "outside", []Condition{{ID: "node-starting", Text: "waiting for the leader"}}
-		}, []string{"warning node-starting n2"}, "n2 is not ready: waiting for the leader."},
+		}, []string{"warning too-few-nodes ", "warning node-starting n2"}, "n2 is not ready: waiting for the leader."},
 		{"thin", func(k *Known, _, _ *cluster.NodeStatus) { k.Status.Thin = 12 }, []string{"warning shards-thin "}, "12 of 256 shards have fewer than 3 replicas"},
 		{"gaps", func(_ *Known, n2, _ *cluster.NodeStatus) {
 			n2.Gaps = []cluster.GapStatus{{From: &now, To: &now}, {To: &now}}
