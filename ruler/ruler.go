@@ -150,7 +150,8 @@ func (r *Ruler) follow(ctx context.Context) {
 		reshaped := r.opts.Ledger.Reshaped()
 		view, _ := r.opts.Ledger.View()
 		for key, u := range all {
-			if g := view.Group(key); g == nil || g.Node != r.opts.Self {
+			switch g := view.Group(key); {
+			case g == nil || g.Node != r.opts.Self:
 				u.stop()
 				delete(all, key)
 				ended.Go(func() {
@@ -160,6 +161,9 @@ func (r *Ruler) follow(ctx context.Context) {
 						u.last.account.close()
 					}
 				})
+			case g.Edit != u.edit:
+				// The ledger would reject its evaluations. They would only slow down the parsing, for which all new runners wait.
+				u.stop()
 			}
 		}
 		places := sync.OnceValue(func() map[identity][]place { return r.places(view) })
