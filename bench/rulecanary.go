@@ -16,8 +16,13 @@ import (
 	"github.com/klauspost/compress/s2"
 )
 
-// canaryInterval is the time between two samples of the canary.
-const canaryInterval = 2 * time.Second
+const (
+	// canaryGroups is the number of groups that get the canary's samples in turn. Each is evaluated at its own offset, so a single
+	// one would meet a short stall only in some runs.
+	canaryGroups = 8
+	// canaryInterval is the time between two samples of the canary.
+	canaryInterval = 500 * time.Millisecond
+)
 
 // A canary writes samples of which each raises an alert, and times them until their notifications reach its webhook.
 type canary struct {
@@ -41,7 +46,7 @@ func newCanary(dir string) (*canary, error) {
 	c := &canary{config: filepath.Join(dir, "alertmanager.yml")}
 	c.webhook = httptest.NewServer(http.HandlerFunc(c.receive))
 	return c, os.WriteFile(c.config, fmt.Appendf(nil, `
-route: {receiver: hook, group_by: [alertname, probe], group_wait: 0s, group_interval: 30s}
+route: {receiver: hook, group_by: [alertname, probe, revision], group_wait: 0s, group_interval: 30s}
 receivers: [{name: hook, webhook_configs: [{url: %q, send_resolved: false, max_alerts: 1}]}]
 `, c.webhook.URL), 0o644)
 }
@@ -85,7 +90,9 @@ func (c *canary) probe(ctx context.Context, nodes []*server, event string) error
 		c.mu.probes = append(c.mu.probes, canaryProbe{event: event, written: now})
 		c.mu.Unlock()
 
-		labels := appendWireLabels(nil, []label{{"__name__", "bench_canary"}, {"probe", strconv.Itoa(number)}})
+		labels := appendWireLabels(nil, []label{
+			{"__name__", "bench_canary"}, {"group", strconv.Itoa(number % canaryGroups)}, {"probe", strconv.Itoa(number)},
+		})
 		body := s2.EncodeSnappy(nil, appendTimeSeries(nil, labels, sample{now.UnixMilli(), 1}))
 		if err := pushToAny(context.WithoutCancel(ctx), nodes, number, body); err != nil {
 			return err

@@ -49,12 +49,15 @@ func ruleFile(groups int, machines int64, interval time.Duration) string {
 	return out.String()
 }
 
-// canaryGroups are the groups of the canary and the storm. Their arguments are the interval and the length of an event in seconds.
-const canaryGroups = `
-- name: canary
+// canaryGroup is a group of the canary. Its arguments are the interval in seconds and its number.
+const canaryGroup = `
+- name: canary-%[2]d
   interval: %[1]ds
   rules:
-  - {alert: Canary, labels: {severity: page}, expr: 'bench_canary > 0'}
+  - {alert: Canary, labels: {severity: page}, expr: 'bench_canary{group="%[2]d"} > 0'}`
+
+// stormGroup is the group of the storm. Its arguments are the interval and the length of an event in seconds.
+const stormGroup = `
 - name: storm
   interval: %[1]ds
   rules:
@@ -80,7 +83,10 @@ func (c *ruleCluster) load(revision int) error {
 	text := ruleFile(c.run.groups, c.machines, c.run.interval)
 	if c.run.canary {
 		seconds := max(1, int(c.run.interval.Seconds()))
-		text += fmt.Sprintf(canaryGroups, seconds, eventIntervals*seconds)
+		for group := range canaryGroups {
+			text += fmt.Sprintf(canaryGroup, seconds, group)
+		}
+		text += fmt.Sprintf(stormGroup, seconds, eventIntervals*seconds)
 	}
 	text = strings.ReplaceAll(text, "labels: {", fmt.Sprintf("labels: {revision: r%d, ", revision))
 
