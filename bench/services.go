@@ -77,6 +77,11 @@ func (r *servicesRun) startDatabases(ctx context.Context, targets []target, layo
 			r.databases = append(r.databases, &database{target: withFeature(db.target, feature), layout: standalone, feature: feature})
 		}
 	}
+	for _, db := range r.databases {
+		if !db.speaksMetricsQL() {
+			db.target = withFeature(db.target, "promql-experimental-functions")
+		}
+	}
 	return r.start(ctx, dir)
 }
 
@@ -144,7 +149,7 @@ func (r *servicesRun) named(name string) []int {
 
 func (r *servicesRun) addFamilies(table *figureTable) {
 	r.addCosts(table, "queries", "≤ 0.6", r.answered(workload.Rule, workload.Graph))
-	r.addCosts(table, "queries of native histograms", "≤ 0.4", r.answeredWhere(func(q workload.Query) bool { return q.MetricsQL != "" }))
+	r.addCosts(table, "queries of native histograms", "≤ 0.4", r.answeredWhere(services.ReadsNativeHistograms))
 	r.addCosts(table, services.RequestRate, "≤ 5", r.named(services.RequestRate))
 
 	for _, family := range services.Families() {

@@ -1,6 +1,10 @@
 package services
 
-import "github.com/barograph-db/barograph/bench/workload"
+import (
+	"slices"
+
+	"github.com/barograph-db/barograph/bench/workload"
+)
 
 // Family is a group of queries with a common subject.
 type Family struct {
@@ -27,7 +31,12 @@ func rule(name, promQL, metricsQL string) workload.Query {
 	return workload.Query{Kind: workload.Rule, Name: name, Expr: promQL, MetricsQL: metricsQL}
 }
 
-// same stands for the MetricsQL of a query without native histograms.
+// ReadsNativeHistograms reports that of one of the queries in Families.
+func ReadsNativeHistograms(q workload.Query) bool {
+	return q.MetricsQL != same && !slices.Contains(infoQueries, q)
+}
+
+// same stands for the MetricsQL of a query that needs no translation.
 const same = ""
 
 // Families returns all queries.
@@ -40,6 +49,7 @@ func Families() []Family {
 		{"subqueries", subqueries},
 		{"top-N", topQueries},
 		{"joins with target_info", joins},
+		{"info()", infoQueries},
 	}
 }
 
@@ -154,4 +164,11 @@ var joins = []workload.Query{
 	graph("native p95 by zone",
 		`histogram_quantile(0.95, sum by (cloud_availability_zone) (rate(rpc_duration_seconds[2m])`+withZone+`))`,
 		`histogram_quantile(0.95, sum by (vmrange, cloud_availability_zone) (rate(rpc_duration_seconds_bucket[2m])`+withZone+`))`),
+}
+
+// infoQueries need the feature promql-experimental-functions. VictoriaMetrics gets the equivalent join.
+var infoQueries = []workload.Query{
+	graph("request rate by zone with info()",
+		`sum by (cloud_availability_zone) (info(rate(http_duration_seconds_count[2m]), {cloud_availability_zone=~".+"}))`,
+		`sum by (cloud_availability_zone) (rate(http_duration_seconds_count[2m])`+withZone+`)`),
 }

@@ -54,7 +54,7 @@ func TestQueriesParseAndHaveDistinctNames(t *testing.T) {
 	names := map[string]bool{}
 	for _, family := range Families() {
 		for _, q := range family.Queries {
-			_, err := parser.NewParser(parser.Options{}).ParseExpr(q.Expr)
+			_, err := parser.NewParser(parser.Options{EnableExperimentalFunctions: true}).ParseExpr(q.Expr)
 			require.NoError(t, err, q.Name)
 			require.NotContains(t, names, q.Name)
 			names[q.Name] = true
