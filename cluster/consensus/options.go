@@ -88,7 +88,7 @@ type Options struct {
 
 	// MaxCommandBytes is the maximum size of a command; default 8 MiB.
 	MaxCommandBytes int
-	// MaxSnapshotBytes is the maximum size of all states together; default 120 MiB. A snapshot needs several times that
+	// MaxSnapshotBytes is the maximum size of all states together; default 136 MiB. A snapshot needs several times that
 	// in memory.
 	MaxSnapshotBytes int
 	// MaxProposals is how many proposals may be in progress on this node, its own and forwarded ones; default 256.
@@ -125,7 +125,7 @@ func (o *Options) EnsureDefaults() {
 	setDefault(&o.SnapshotEntries, 512)
 	setDefault(&o.TrailingEntries, 256)
 	setDefault(&o.MaxCommandBytes, 8<<20)
-	setDefault(&o.MaxSnapshotBytes, 120<<20)
+	setDefault(&o.MaxSnapshotBytes, 136<<20)
 	setDefault(&o.MaxProposals, 256)
 }
 

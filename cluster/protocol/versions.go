@@ -61,6 +61,8 @@ const (
 	LinkProbes      = Release070 // the gossip key links and the connections of kind probe, which only those nodes must support
 	Bands           = Release070 // parts that are ordered by bands of shards, and have widened histograms
 
+	MorePushedGroups = Release070 // commands with a higher limit on the lists of pushed series
+
 	// Recorded is the first version that is committed to Raft, and Inferred the last one that takes effect without that.
 	Recorded = Release050
 	Inferred = Recorded - 1

@@ -52,7 +52,8 @@ func NewCluster(p peers.Peers, sharing *share.Sharing, state *lists.State, isola
 
 // Configure sets the options with which a Gateway takes part in the cluster.
 func (c *Cluster) Configure(opts *Options) {
-	opts.Lists, opts.MaxBytes = c.lists, lists.MaxBytes
+	opts.Lists = c.lists
+	opts.clusterMaxBytes = c.lists.lists.MaxBytes
 	opts.Mine, opts.Confirm, opts.Others = c.sharing.OwnsGroup, c.sharing.Fence().Confirm, c.otherGroups
 }
 

@@ -271,15 +271,24 @@ func (g *Gateway) room(one *group) error {
 
 // maxBytes returns the limit on the size of all lists.
 func (g *Gateway) maxBytes() int {
-	if limit := g.opts.MaxBytes; limit > 0 {
-		return min(limit, g.settings.Load().MaxBytes)
+	limit := g.settings.Load().MaxBytes
+	if g.opts.MaxBytes > 0 {
+		limit = min(limit, g.opts.MaxBytes)
 	}
-	return g.settings.Load().MaxBytes
+	if g.opts.clusterMaxBytes != nil {
+		limit = min(limit, g.opts.clusterMaxBytes())
+	}
+	return limit
 }
 
 func (g *Gateway) refuseBytes(total int) error {
 	g.metrics.refused[tooManyBytes].Inc()
-	return ingest.Errorf(ingest.TooManyPushGroups, "the lists of their series would take %d bytes, and barograph.push.max_bytes is %d", total, g.maxBytes())
+	limit := g.maxBytes()
+	message := fmt.Sprintf("the lists of their series would take %d bytes, and barograph.push.max_bytes is %d", total, limit)
+	if limit < g.settings.Load().MaxBytes {
+		message += ", which is the most that this cluster allows"
+	}
+	return ingest.Errorf(ingest.TooManyPushGroups, "%s", message)
 }
 
 // push stores what was pushed at a time, and makes it part of its group.

@@ -51,7 +51,11 @@ type Options struct {
 	// Account opens the account for a response that lists groups, or for the scopes of an import. By default there is no limit.
 	Account func(context.Context) Account
 	// MaxBytes bounds what lists take beside Settings.MaxBytes; 0 is none.
+	//
+	// Deprecated: Cluster.Configure sets the limit of a cluster. Use Settings.MaxBytes for any other.
 	MaxBytes int
+	// clusterMaxBytes returns the limit of Raft on the lists, which rises with an upgrade. It is nil on a standalone node.
+	clusterMaxBytes func() int
 
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer

@@ -21,6 +21,7 @@ type replicatedLists struct {
 func newReplicatedLists(p peers.Peers, state *lists.State) replicatedLists {
 	return replicatedLists{state, lists.New(lists.Options{
 		ReadByAll: func() bool { return p.AllSupport(protocol.PushedGroups) },
+		IsRaised:  func() bool { return p.AllSupport(protocol.MorePushedGroups) },
 		Propose: func(ctx context.Context, command []byte) ([]byte, error) {
 			return p.Propose(ctx, lists.StateName, command)
 		},

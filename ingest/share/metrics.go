@@ -17,7 +17,7 @@ func newMetrics(reg prometheus.Registerer, pushed *lists.State) *metrics {
 	}, []string{"work"})
 	f.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "barograph_share_lists_bytes",
-		Help: "Size of the replicated series lists of pushed groups. At 16 MiB no more series are accepted.",
+		Help: "Size of the replicated series lists of pushed groups. At 32 MiB no more series are accepted.",
 	}, func() float64 {
 		_, bytes, _ := pushed.Size()
 		return float64(bytes)

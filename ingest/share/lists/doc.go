@@ -6,7 +6,7 @@
 //	Put(group, list) ─┘  at a time, with all that came meanwhile
 //
 // A list changes only when a group gains or loses a series, so steady pushes cause no proposals. It takes 8 bytes for each
-// series plus the labels that all of them share: about 1 KB for 100 series. MaxBytes limits all lists, since each node has
+// series plus the labels that all of them share: about 1 KB for 100 series. Their total is limited, since each node has
 // them in memory and in Raft's snapshots.
 //
 // The State was added in version 4 of the protocol between nodes. Nothing is proposed before all nodes support that version,

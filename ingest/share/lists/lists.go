@@ -18,16 +18,18 @@ const (
 
 // Errors of Put.
 var (
-	// ErrFull is returned if all lists together would exceed MaxBytes.
-	ErrFull = fmt.Errorf("the series lists of all pushed groups reach the limit of %d MiB; delete unused groups", MaxBytes>>20)
+	// ErrFull is returned if all lists together would exceed Lists.MaxBytes.
+	ErrFull = errors.New("the series lists of all pushed groups have reached the limit of a cluster; delete unused groups")
 	// ErrOlder is returned if some node may not support the State.
 	ErrOlder = errors.New("some nodes may run a release that does not support pushes: upgrade all nodes, start those that are down, and remove those that are gone for good")
 )
 
-// Options of Lists. All are required.
+// Options of Lists. All but IsRaised are required.
 type Options struct {
 	// ReadByAll reports whether all nodes support the State.
 	ReadByAll func() bool
+	// IsRaised reports whether all nodes support RaisedMaxBytes.
+	IsRaised func() bool
 	// Propose applies a command to the State on all nodes, and returns the result of Apply.
 	Propose func(ctx context.Context, command []byte) (result []byte, err error)
 }
@@ -54,6 +56,21 @@ type round struct {
 
 // New returns Lists.
 func New(opts Options) *Lists { return &Lists{opts: opts, turn: make(chan struct{}, 1)} }
+
+// MaxBytes returns the current limit on the size of all lists.
+func (l *Lists) MaxBytes() int {
+	if l.commandVersion() == raisedVersion {
+		return RaisedMaxBytes
+	}
+	return MaxBytes
+}
+
+func (l *Lists) commandVersion() byte {
+	if l.opts.IsRaised != nil && l.opts.IsRaised() {
+		return raisedVersion
+	}
+	return version
+}
 
 // Put replaces the list of a group; an empty one removes the group. When it returns without an error a quorum has it on
 // disk. After an error the change may have been applied, but it will not be applied later.
@@ -118,7 +135,7 @@ func (l *Lists) propose(ctx context.Context) {
 	entries := slices.DeleteFunc(slices.Clone(r.entries), func(e entry) bool { return e.group == "" })
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), proposeTime)
 	defer cancel()
-	command := appendEntries(make([]byte, 0, r.bytes+16), len(entries), slices.Values(entries))
+	command := appendEntries(make([]byte, 0, r.bytes+16), l.commandVersion(), len(entries), slices.Values(entries))
 	answer, err := l.opts.Propose(ctx, command)
 	if err != nil {
 		r.err = fmt.Errorf("replicate the series lists of pushed groups: %w", err)

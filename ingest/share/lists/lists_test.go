@@ -9,7 +9,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -23,7 +22,7 @@ import (
 )
 
 func command(entries ...entry) []byte {
-	return appendEntries(nil, len(entries), slices.Values(entries))
+	return appendEntries(nil, version, len(entries), slices.Values(entries))
 }
 
 // The format of earlier releases can be read forever.
@@ -43,6 +42,17 @@ func TestFixture(t *testing.T) {
 	again := NewState()
 	require.NoError(t, again.Restore(was))
 	require.Equal(t, want, maps.Collect(again.All()))
+}
+
+func TestFixtureWithTheRaisedLimit(t *testing.T) {
+	written, err := os.ReadFile("testdata/v2/command")
+	require.NoError(t, err)
+	s := NewState()
+	s.Apply(command(entry{"filler", make([]byte, MaxBytes-sizeOf("filler", nil))}))
+
+	require.NoError(t, s.Reads(written))
+	require.Equal(t, []byte{version, byte(taken), byte(taken), byte(taken)}, s.Apply(written))
+	require.Equal(t, "list of a", string(s.Get("a")))
 }
 
 // A State behaves like a map with a size limit, also after a restore.
@@ -116,7 +126,7 @@ func TestEmptySnapshot(t *testing.T) {
 func TestRefuses(t *testing.T) {
 	s := NewState()
 	good := command(entry{"a", []byte("1")}, entry{"b", []byte("2")})
-	newer := append([]byte{version + 1}, good[1:]...)
+	newer := append([]byte{raisedVersion + 1}, good[1:]...)
 	require.ErrorIs(t, s.Reads(newer), fields.ErrVersion)
 	for n := range good {
 		require.NoError(t, s.Reads(good[:max(1, n)])) // All nodes reject an invalid command alike.
@@ -196,6 +206,45 @@ func TestPutFails(t *testing.T) {
 		require.Equal(t, "1", string(s.Get("a"))) // A withdrawn change is not applied later.
 		require.ErrorIs(t, l.Put(t.Context(), "c", make([]byte, MaxBytes)), ErrFull)
 		require.ErrorContains(t, l.Put(t.Context(), "", nil), "are corrupt")
-		require.False(t, strings.Contains(ErrFull.Error(), "%"))
 	})
+}
+
+// A node that replays the log after the upgrade must refuse the same lists as the nodes that applied it before.
+func TestLimitRisesWithTheUpgrade(t *testing.T) {
+	testenv.NoRace(t)
+	var log [][]byte
+	finalized := false
+	s := NewState()
+	l := New(Options{
+		ReadByAll: func() bool { return true },
+		IsRaised:  func() bool { return finalized },
+		Propose: func(_ context.Context, c []byte) ([]byte, error) {
+			log = append(log, c)
+			return s.Apply(c), nil
+		},
+	})
+	fill := func(prefix string) (accepted int) {
+		for ; ; accepted++ {
+			if err := l.Put(t.Context(), fmt.Sprint(prefix, accepted), make([]byte, 1<<20-100)); err != nil {
+				require.ErrorIs(t, err, ErrFull)
+				return accepted
+			}
+		}
+	}
+
+	require.Equal(t, 16, fill("before"))
+	require.Equal(t, 16<<20, l.MaxBytes())
+	finalized = true
+	require.Equal(t, 16, fill("after"))
+	require.Equal(t, 32<<20, l.MaxBytes())
+
+	replayed := NewState()
+	for _, c := range log {
+		replayed.Apply(c)
+	}
+	snapshot, err := replayed.Snapshot()
+	require.NoError(t, err)
+	restored := NewState()
+	require.NoError(t, restored.Restore(snapshot))
+	require.True(t, maps.EqualFunc(maps.Collect(s.All()), maps.Collect(restored.All()), bytes.Equal))
 }

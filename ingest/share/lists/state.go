@@ -15,10 +15,14 @@ import (
 const (
 	// StateName is the name of the State in the replicated state of a cluster.
 	StateName = "pushed"
-	// MaxBytes limits the total size of all groups and their lists. It must be the same on all nodes.
-	MaxBytes = 16 << 20
+	// MaxBytes limits the total size of all groups and their lists for commands of the first version, and RaisedMaxBytes for
+	// those of the second. Neither may change, since all nodes must apply a command alike.
+	MaxBytes       = 16 << 20
+	RaisedMaxBytes = 32 << 20
 
 	version = 1
+	// raisedVersion is only for commands, which differ from those of the first version in nothing but their limit.
+	raisedVersion = 2
 	// overhead is added for each group, for its memory besides the bytes.
 	overhead = 16
 	// smallest is the minimum size of a group in a command or snapshot.
@@ -83,7 +87,7 @@ type entry struct {
 func sizeOf(group string, list []byte) int { return len(group) + len(list) + overhead }
 
 // appendEntries encodes a command or a snapshot.
-func appendEntries(b []byte, n int, entries iter.Seq[entry]) []byte {
+func appendEntries(b []byte, version byte, n int, entries iter.Seq[entry]) []byte {
 	b = binary.AppendUvarint(append(b, version), uint64(n))
 	for e := range entries {
 		b = fields.AppendText(fields.AppendText(b, e.group), e.list)
@@ -92,7 +96,7 @@ func appendEntries(b []byte, n int, entries iter.Seq[entry]) []byte {
 }
 
 // decodeEntries decodes entries. They refer to b.
-func decodeEntries(b []byte) (entries []entry, err error) {
+func decodeEntries(b []byte, version byte) (entries []entry, err error) {
 	r := fields.Of(b, errFormat)
 	r.Version(version)
 	for range r.Count(smallest) {
@@ -108,9 +112,19 @@ func decodeEntries(b []byte) (entries []entry, err error) {
 	return entries, r.End()
 }
 
+// decodeCommand also returns the limit that applies to the entries.
+func decodeCommand(command []byte) (entries []entry, maxBytes int, err error) {
+	if len(command) > 0 && command[0] == raisedVersion {
+		entries, err = decodeEntries(command, raisedVersion)
+		return entries, RaisedMaxBytes, err
+	}
+	entries, err = decodeEntries(command, version)
+	return entries, MaxBytes, err
+}
+
 // Reads implements consensus.State: it returns an error for commands of newer versions.
 func (s *State) Reads(command []byte) error {
-	if _, err := decodeEntries(command); errors.Is(err, fields.ErrVersion) {
+	if _, _, err := decodeCommand(command); errors.Is(err, fields.ErrVersion) {
 		return err
 	}
 	return nil
@@ -118,7 +132,7 @@ func (s *State) Reads(command []byte) error {
 
 // Apply replaces lists, and returns the result for each.
 func (s *State) Apply(command []byte) []byte {
-	entries, err := decodeEntries(command)
+	entries, maxBytes, err := decodeCommand(command)
 	if err != nil {
 		return []byte{version, byte(bad)}
 	}
@@ -126,12 +140,12 @@ func (s *State) Apply(command []byte) []byte {
 	defer s.mu.Unlock()
 	answer := []byte{version}
 	for _, e := range entries {
-		answer = append(answer, byte(s.putLocked(e)))
+		answer = append(answer, byte(s.putLocked(e, maxBytes)))
 	}
 	return answer
 }
 
-func (s *State) putLocked(e entry) status {
+func (s *State) putLocked(e entry, maxBytes int) status {
 	old, known := s.mu.lists[e.group]
 	grows := 0
 	if known {
@@ -140,7 +154,7 @@ func (s *State) putLocked(e entry) status {
 	if len(e.list) > 0 {
 		grows += sizeOf(e.group, e.list)
 	}
-	if grows > 0 && s.mu.bytes+grows > MaxBytes {
+	if grows > 0 && s.mu.bytes+grows > maxBytes {
 		return full
 	}
 	s.mu.bytes += grows
@@ -160,7 +174,7 @@ func (s *State) Snapshot() ([]byte, error) {
 	if len(s.mu.lists) == 0 {
 		return nil, nil
 	}
-	return appendEntries(make([]byte, 0, s.mu.bytes+16), len(s.mu.lists), func(yield func(entry) bool) {
+	return appendEntries(make([]byte, 0, s.mu.bytes+16), version, len(s.mu.lists), func(yield func(entry) bool) {
 		for _, group := range slices.Sorted(maps.Keys(s.mu.lists)) {
 			if !yield(entry{group, s.mu.lists[group]}) {
 				return
@@ -173,7 +187,7 @@ func (s *State) Snapshot() ([]byte, error) {
 func (s *State) Restore(snapshot []byte) error {
 	lists, bytes := map[string][]byte{}, 0
 	if len(snapshot) > 0 {
-		entries, err := decodeEntries(snapshot)
+		entries, err := decodeEntries(snapshot, version)
 		if err != nil {
 			return fmt.Errorf("restore: %w", err)
 		}
