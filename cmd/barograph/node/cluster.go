@@ -96,6 +96,9 @@ type member struct {
 	peerEnded chan struct{} // receives when a peer was removed from the map
 	// silentPeers is what follow has published last; nil before the first time.
 	silentPeers *[]placement.NodeID
+
+	// keepsForeignShards is set if they may have samples from a standalone run, which are in no snapshot yet.
+	keepsForeignShards bool
 }
 
 // openMember prepares the node's part in its cluster. It starts nothing. made is true if the node has just got its ID.
@@ -235,8 +238,12 @@ func (r *member) beginOutbox(made bool) error {
 	if p := r.cluster.Placement(); p != nil && !made {
 		all = append(p.Peers(r.cluster.Self()), r.cluster.Self())
 	}
-	latest := r.node.clock.Now().Add(time.Duration(r.node.options.Limits.FutureTolerance))
-	return r.outbox.Begin(all, math.MinInt64, latest.UnixMilli())
+	return r.outbox.Begin(all, math.MinInt64, r.latestAccepted())
+}
+
+// latestAccepted returns the highest timestamp that the node may have accepted so far.
+func (r *member) latestAccepted() int64 {
+	return r.node.clock.Now().Add(time.Duration(r.node.options.Limits.FutureTolerance)).UnixMilli()
 }
 
 // isStale reports whether a node has rejected this node's placement as too old.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"math"
 	"path/filepath"
-	"time"
 
 	"github.com/barograph-db/barograph/cluster/detach"
 	"github.com/barograph-db/barograph/cluster/placement"
@@ -33,6 +32,7 @@ func (s *stack) checkMembership(c *scope) error {
 func (s *stack) recordMembership(ctx context.Context) error {
 	if p := s.member.cluster.Placement(); p != nil && s.guard.IsDetached() {
 		if err := s.reattach(ctx, p); err != nil {
+			s.member.keepsForeignShards = true
 			return err
 		}
 	}
@@ -41,9 +41,9 @@ func (s *stack) recordMembership(ctx context.Context) error {
 
 func (s *stack) reattach(ctx context.Context, p *placement.Placement) error {
 	s.logger.Warn("This node has run without its cluster; all replicas of its shards are now repaired")
-	self, latest := s.peers.Self(), s.clock.Now().Add(time.Duration(s.options.Limits.FutureTolerance))
+	self := s.peers.Self()
 	replicas := append(p.Peers(self), self) // This one may have deleted samples.
-	if err := s.member.outbox.Lose(replicas, math.MinInt64, latest.UnixMilli()); err != nil {
+	if err := s.member.outbox.Lose(replicas, math.MinInt64, s.member.latestAccepted()); err != nil {
 		return err
 	}
 	if len(p.Nodes) <= p.Factor {

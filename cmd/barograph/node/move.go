@@ -122,7 +122,7 @@ func (r *member) dropMoved(ctx context.Context) error {
 
 func (r *member) dropNext(ctx context.Context) error {
 	p, self := r.cluster.Placement(), r.cluster.Self()
-	if p == nil || holdsAll(p, self) {
+	if p == nil || r.keepsForeignShards || holdsAll(p, self) {
 		r.dropper = move.Dropper{}
 		r.node.metrics.givenUp.Set(0)
 		return nil

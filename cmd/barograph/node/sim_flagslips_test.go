@@ -18,7 +18,7 @@ import (
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
-// slipCluster has three members, of which a follower is restarted with a mistake.
+// slipCluster has three replicas, and a follower that is restarted with a mistake.
 type slipCluster struct {
 	*simulation
 	victim  *simNode
@@ -26,9 +26,11 @@ type slipCluster struct {
 	written int
 }
 
-func withSlipCluster(t *testing.T, play func(*slipCluster)) {
+func withSlipCluster(t *testing.T, play func(*slipCluster)) { withSlipClusterOf(t, 3, play) }
+
+func withSlipClusterOf(t *testing.T, nodes int, play func(*slipCluster)) {
 	bubble.Test(t, func(t *testing.T) {
-		s := newScenario(t, 3, 3)
+		s := newScenario(t, nodes, 3)
 		file := "{scrape_configs: [{job_name: a}], barograph: {self_scrape: {enabled: false}}}"
 		require.NoError(t, os.WriteFile(s.nodes[0].cfg.ConfigFile, []byte(file), 0o600))
 		for _, n := range s.nodes {
@@ -178,6 +180,45 @@ func TestDetachedMemberRejoins(t *testing.T) {
 			c.requireNothingLost()
 		})
 	}
+}
+
+func TestRejoinSavesTheSamplesOfForeignShards(t *testing.T) {
+	testenv.NoRace(t)
+	testenv.Slow(t)
+	withSlipClusterOf(t, 4, func(c *slipCluster) {
+		n := c.victim
+		right := n.cfg
+		snapshots := filepath.Join(right.Storage.Path, "snapshots")
+		c.stop(n)
+		n.cfg.Cluster = config.ClusterFlags{Detach: true}
+		c.start(n)
+		c.awaitBody(n, "/-/ready", "is ready")
+		var body strings.Builder
+		for i := range 100 {
+			fmt.Fprintf(&body, "detached{n=\"%d\"} 1\n", i)
+		}
+		require.NoError(t, n.request(http.MethodPost, "/api/v1/import/prometheus", body.String(), nil))
+		c.stop(n)
+
+		n.cfg = right
+		n.cfg.dropHold = 10 * time.Second
+		for _, fails := range []bool{true, false, false} {
+			n.refusesSnapshots.Store(fails)
+			c.start(n)
+			c.requireNothingLost()
+			time.Sleep(6 * n.cfg.dropHold)
+			c.stop(n)
+		}
+
+		names, err := n.mem.List(snapshots)
+		require.NoError(t, err)
+		require.Len(t, names, 1)
+		n.cfg.Cluster = config.ClusterFlags{}
+		n.cfg.Storage.Path = filepath.Join(snapshots, names[0])
+		require.NoError(t, os.MkdirAll(n.cfg.Storage.Path, 0o700)) // The active queries are on the machine's disk.
+		c.start(n)
+		c.awaitBody(n, "/api/v1/query?query=count(last_over_time(detached[1d]))", `,"100"]`)
+	})
 }
 
 func TestRemovedMemberStartsStandalone(t *testing.T) {

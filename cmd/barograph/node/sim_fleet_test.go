@@ -66,7 +66,8 @@ type simNode struct {
 	names   *nameSet     // records the names that its processes use, unless it is nil
 	touched func(string) // hears of files and folders that processes make on the disk, unless it is nil
 
-	clockOffset atomic.Int64 // how far its clock is ahead, if cfg.clock reads it
+	clockOffset      atomic.Int64 // how far its clock is ahead, if cfg.clock reads it
+	refusesSnapshots atomic.Bool
 
 	stall   diskStall
 	mayExit atomic.Bool  // Otherwise it is a failure if a process calls Config.exit.
@@ -175,6 +176,9 @@ func (n *simNode) disk() vfs.FS {
 		}
 		switch op.Kind {
 		case errorfs.OpCreate, errorfs.OpFileWrite, errorfs.OpLink:
+			if n.refusesSnapshots.Load() && strings.Contains(op.Path, "/snapshots/") {
+				return syscall.EACCES
+			}
 			agrees := strings.Contains(op.Path, "/raft/")
 			if n.full.Load() && !strings.Contains(op.Path, "/"+outboxDir+"/") && !agrees || n.mute.Load() && agrees {
 				return syscall.ENOSPC
