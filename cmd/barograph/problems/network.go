@@ -42,10 +42,7 @@ func (m *Monitor) networkConditions() (conditions []Condition) {
 
 // firstAndOthers names the nodes of a condition.
 func firstAndOthers(s Condition) string {
-	if s.Count > 1 {
-		return fmt.Sprintf("%s (and %d more)", s.Text, s.Count-1)
-	}
-	return s.Text
+	return s.Text + others(s.Count, "(and %d more)")
 }
 
 func describeAddressUnusable(_ *list, n *cluster.NodeStatus, s Condition) Problem {
