@@ -17,10 +17,7 @@ import (
 
 // A node that gossips, but whose connections fail, does no more harm than a dead one.
 
-const (
-	takeOverTime     = 15 * time.Second
-	idlePingInterval = 20 * time.Second
-)
+const takeOverTime = 15 * time.Second
 
 var (
 	closedPort  = simnet.Firewall{Port: 11014}
@@ -122,9 +119,6 @@ func (f linkFault) run(m *month) {
 	m.filter(sick, peers, f.outbound)
 	if f.inbound == smallFrames { // Until a large packet is sent, nothing is broken.
 		m.load.clients.Go(func() { m.sendLargePackets(peers[0]) })
-	}
-	if f.onePeer && len(all) > minMembers { // The two may share no shard, and have no requests for each other.
-		time.Sleep(idlePingInterval)
 	}
 
 	time.Sleep(takeOverTime)
