@@ -9,7 +9,10 @@ import (
 
 // An evaluation needs one of the node's turns, and one of its owner's if the group has an owner. A quarter of each kind is kept for
 // groups whose last evaluation was cheap, so that slow recording rules never delay a page. Thousands of cheap groups can
-// overload a node too, so half of that quarter is kept for those that record nothing.
+// overload a node too, so those with recording rules leave an eighth of the turns to the others.
+//
+// Expensive groups and cheap recording ones wait in separate queues. On an overloaded node, any group can look expensive once, and
+// a page must not wait behind thousands of groups for that.
 
 // cheapCost is the time on the busy clock up to which an evaluation counts as cheap.
 const cheapCost = 500 * time.Millisecond
@@ -45,10 +48,10 @@ func (r *Ruler) share(g *rules.Group) *turns {
 // semaphores returns what an evaluation of a group must hold. All acquire them in this order, so none can block another for good.
 func (r *Ruler) semaphores(g *rules.Group, cheap bool) (needed []semaphore) {
 	add := func(t *turns) {
-		if !cheap {
+		switch {
+		case !cheap:
 			needed = append(needed, t.expensive)
-		}
-		if !cheap || records(g) {
+		case records(g):
 			needed = append(needed, t.recording)
 		}
 		needed = append(needed, t.all)
