@@ -60,7 +60,9 @@ func (e *evaluation) resume(ctx context.Context, r *rules.Rule, step alert.Rule,
 		return nil
 	}
 	offset := e.group.QueryOffset.Milliseconds()
-	samples, err := e.opts.Last(ctx, labels.FromStrings(model.MetricNameLabel, alert.ForSeriesName, labels.AlertName, r.Name), oldest-offset+1, first-offset-1)
+	// Thousands of rules may share the name, and differ only in their labels.
+	own := output{metric: alert.ForSeriesName, alert: r.Name}.selection(fixedLabels(r))
+	samples, err := e.opts.Last(ctx, own.with, oldest-offset+1, first-offset-1)
 	if err != nil {
 		return err
 	}
