@@ -117,7 +117,8 @@ func endQuery(t *testing.T, asked, other *node) {
 	require.Contains(t, receive(t, response, "the query ends"), "the query was ended on request after")
 
 	// The list need not become empty, since rules are evaluated every second.
-	w.until("!document.querySelector('main').innerText.includes('quantile_over_time')")
+	w.until(`!document.querySelector('[aria-label="Running queries"]')?.innerText.includes('quantile_over_time')`)
+	w.until(`document.querySelector('[aria-label="Most expensive queries"]')?.innerText.includes('quantile_over_time')`)
 }
 
 // Draining a node can be followed until it may be stopped.

@@ -23,6 +23,7 @@ test('work says what is left', () => {
   const all = nodes([to, from])
   expect(workOf(to, all)).toEqual(['Receiving 8 shards, 57% complete, about 1m30s left'])
   expect(workOf(from, all)).toEqual(['Handing over 8 shards, about 1m30s left'])
+  expect(workOf(from, nodes([from]))).toEqual(['No other node can take its shards'])
   expect(workOf(node('c', { state: 'draining', replicas: 0 }), all)).toEqual(['No shards left: safe to stop'])
   expect(workOf(node('c', { repair: { gaps: 1, days: 1.5, bytes: 2048 } }), all)).toEqual(['Fetching 2 KiB from other nodes', 'Repairing 1 gap of 1d12h'])
   expect(workOf(node('c', { health: 'dead', repair: { gaps: 1, days: 1, bytes: 84 } }), all)).toEqual([])

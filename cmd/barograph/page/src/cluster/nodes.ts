@@ -138,8 +138,10 @@ export function workOf(n: Node, all: Nodes): string[] {
     work.push(`Receiving ${plural(coming, 'shard')}, ${Math.floor(100 * has)}% complete${left(n.secondsLeft)}`)
   }
   const going = n.state === 'draining' ? n.replicas : n.leaving
-  if (going > 0) work.push(`Handing over ${plural(going, 'shard')}${left(Math.max(0, ...all.nodes.map((o) => o.secondsLeft ?? 0)))}`)
-  else if (n.state === 'draining' && n.health === 'alive') work.push(n.replicas > 0 ? 'No other node can take its shards' : 'No shards left: safe to stop')
+  const isStuck = n.state === 'draining' && going > 0 && !all.nodes.some((o) => o.state === 'active')
+  if (isStuck) work.push('No other node can take its shards')
+  else if (going > 0) work.push(`Handing over ${plural(going, 'shard')}${left(Math.max(0, ...all.nodes.map((o) => o.secondsLeft ?? 0)))}`)
+  else if (n.state === 'draining' && n.health === 'alive') work.push('No shards left: safe to stop')
   const repair = isLive(n) && n.repair
   if (repair && repair.bytes > 0) work.push(`Fetching ${showBytes(repair.bytes)} from other nodes${left(repair.secondsLeft)}`)
   if (repair && repair.gaps > 0) work.push(`Repairing ${plural(repair.gaps, 'gap')} of ${showSpan(Math.max(repair.days * 86400e3, 60e3), 2)}${left(repair.secondsLeft)}`)
