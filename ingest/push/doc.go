@@ -23,9 +23,9 @@
 //
 // Most pushes differ from the one before in their values alone. Their group is packed (packed.go): no more is kept than it takes to tell that a push
 // is like the last, to read its values, and to store them. All else is compressed until the group is opened, for a push that differs or for
-// who asks what there is.
+// who asks what there is. All other pushes take turns (parsegate.go).
 //
-// Samples are written to storage together with those of other pushes (together.go): while many come, each waits up to 50 ms for others to share a
+// Samples are written to storage together with those of other pushes (batcher.go): while many come, each waits up to 50 ms for others to share a
 // sync of the disk.
 //
 // # Labels
@@ -73,5 +73,5 @@
 //
 // Gateway.mu guards which groups there are, due.mu when they are looked at; both are held for moments. group.turn is held while samples of
 // the group are stored, so that these come in the order of their timestamps; Run holds it of many groups at one time, and takes
-// none that is held. Order: group.turn, then Gateway.mu, then due.mu or overlaps.mu.
+// none that is held. Order: group.turn, then the parseGate, then Gateway.mu, then due.mu or overlaps.mu.
 package push

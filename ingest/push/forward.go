@@ -262,7 +262,9 @@ func (c *Cluster) serveForwarded(ctx context.Context, _ rpc.Identity, stream rpc
 	if late && !backoff.Sleep(ctx, cancelTimeout) {
 		return &rpc.Error{Code: rpc.Unavailable, Text: errLatePush.Error()}
 	}
-	r, err := http.NewRequestWithContext(scope.WithUser(ctx, user), head.Method, "/", &streamBody{stream: stream})
+	body := newStreamBody(stream, head.Length)
+	defer body.Close()
+	r, err := http.NewRequestWithContext(scope.WithUser(ctx, user), head.Method, "/", body)
 	if err != nil {
 		return &rpc.Error{Code: rpc.Invalid, Text: err.Error()}
 	}

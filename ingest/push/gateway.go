@@ -28,6 +28,7 @@ type Gateway struct {
 	settings atomic.Pointer[Settings]
 	view     atomic.Pointer[view]
 	batcher  batcher
+	parsing  parseGate
 	due      due
 	overlaps overlaps
 	scopes   scopes
@@ -55,6 +56,7 @@ func New(opts Options, s Settings) (*Gateway, error) {
 		opts.Logger = slog.New(slog.DiscardHandler)
 	}
 	g := &Gateway{opts: opts, hasher: ingest.NewHasher(), batcher: batcher{appender: opts.Appender}}
+	g.parsing = newParseGate()
 	g.scopes.limits = opts.RegexLimits
 	g.mu.groups = map[groups.Group]*group{}
 	g.overlaps.single, g.overlaps.shared = map[series.Fingerprint]*group{}, map[series.Fingerprint]*overlap{}
@@ -143,6 +145,19 @@ func (g *Gateway) every() schedule { return schedule(g.settings.Load().Interval.
 
 // hold returns a group, held, that the caller gives back by release. One that is not there is made, unless make is false: then it is nil.
 func (g *Gateway) hold(ctx context.Context, key groups.Group, make bool) (*group, error) {
+	one, err := g.holdAsIs(ctx, key, make)
+	if one == nil {
+		return nil, err
+	}
+	if err := g.ready(ctx, one); err != nil {
+		one.turn.end()
+		return nil, err
+	}
+	return one, nil
+}
+
+// holdAsIs is hold for a caller that calls ready itself.
+func (g *Gateway) holdAsIs(ctx context.Context, key groups.Group, make bool) (*group, error) {
 	for {
 		one, err := g.find(key, make)
 		if one == nil || err != nil {
@@ -154,10 +169,6 @@ func (g *Gateway) hold(ctx context.Context, key groups.Group, make bool) (*group
 		if one.gone {
 			one.turn.end()
 			continue
-		}
-		if err := g.ready(ctx, one); err != nil {
-			one.turn.end()
-			return nil, err
 		}
 		return one, nil
 	}
@@ -293,11 +304,22 @@ func (g *Gateway) refuseBytes(total int) error {
 
 // push stores what was pushed at a time, and makes it part of its group.
 func (g *Gateway) push(ctx context.Context, key groups.Group, b body, now int64, saved *savedTimes) (ingest.Result, error) {
-	one, err := g.hold(ctx, key, true)
+	one, err := g.holdAsIs(ctx, key, true)
 	if err != nil {
 		return ingest.Result{}, err
 	}
 	defer g.release(one)
+
+	ticket := g.parsing.ticket(len(b.data))
+	defer ticket.leave()
+	if one.list != nil || one.epoch != g.epoch.Load() { // It is read from storage first.
+		if err := ticket.enter(ctx); err != nil {
+			return ingest.Result{}, err
+		}
+	}
+	if err := g.ready(ctx, one); err != nil {
+		return ingest.Result{}, err
+	}
 	if err := one.enter(scope.Of(ctx)); err != nil {
 		return ingest.Result{}, err
 	}
@@ -317,6 +339,10 @@ func (g *Gateway) push(ctx context.Context, key groups.Group, b body, now int64,
 		res, err := g.pushAlike(ctx, one, c, now)
 		res.Dropped.Samples = one.droppedSamples()
 		return res, err
+	}
+
+	if err := ticket.enter(ctx); err != nil {
+		return ingest.Result{}, err
 	}
 	one.reopen()
 	s, samples, same, err := one.read(b, names{g.settings.Load().UTF8Names})

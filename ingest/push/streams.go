@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/barograph-db/barograph/cluster/rpc"
+	"github.com/barograph-db/barograph/ingest/internal/buffers"
 )
 
 // messageBytes is the size of the messages into which a body is split.
@@ -24,6 +25,20 @@ type streamBody struct {
 	stream rpc.Stream
 	buffer []byte
 	rest   []byte
+	pooled *[]byte // may be nil
+}
+
+// newStreamBody returns a body whose buffer is reused after Close.
+func newStreamBody(stream rpc.Stream, length int64) *streamBody {
+	pooled := buffers.Get(buffers.RoundUp(int(min(max(length, 1), messageBytes))))
+	return &streamBody{stream: stream, buffer: *pooled, pooled: pooled}
+}
+
+// Close implements io.Closer. It may be called twice.
+func (b *streamBody) Close() error {
+	buffers.Put(b.pooled)
+	*b = streamBody{stream: b.stream}
+	return nil
 }
 
 // Read implements io.Reader.
