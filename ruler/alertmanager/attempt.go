@@ -38,6 +38,7 @@ func (d *dispatcher) begin(r *round, flushes ...*flush) {
 	}
 	for _, f := range flushes {
 		d.setEntry(f.during)
+		d.saveFirst(f.lane)
 		f.lane.sending, f.lane.logRequested = true, time.Time{}
 	}
 	out.running++

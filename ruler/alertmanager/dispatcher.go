@@ -18,6 +18,9 @@ const (
 	// A step times out after twice the time that the last one took, within these bounds. A step that went to a dead leader must be
 	// repeated before takeoverTimeout, but a slow cluster must get its steps through.
 	minStepTimeout, maxStepTimeout = 3 * time.Second, time.Minute
+	// saveTime is how long a round goes on saving copies of alerts that none of its attempts needs. On a busy cluster, those of a
+	// storm can take a minute, and no page may wait for that.
+	saveTime = time.Second
 	// drainTimeout is how long running notifications may take at shutdown.
 	drainTimeout = 10 * time.Second
 )
@@ -163,7 +166,8 @@ func (d *dispatcher) collect() {
 	}
 }
 
-// commit proposes all changes. Without any, it proposes a step if that is forced, or if the other nodes need to hear of this one.
+// commit proposes the urgent changes, and others for saveTime. Without any, it proposes a step if that is forced, or if the other
+// nodes need to hear of this one.
 func (d *dispatcher) commit(ctx context.Context, force bool) error {
 	s := d.setup.Load()
 	self := state.Dispatcher{Config: s.config.digest, Rank: d.published.Rank}
@@ -176,7 +180,10 @@ func (d *dispatcher) commit(ctx context.Context, force bool) error {
 	if d.client.Dispatcher().Term > d.term {
 		return errReplaced
 	}
-	for ; force || d.dirty() || self != d.published; force, d.published = false, self {
+
+	began := time.Now()
+	hasMore := func() bool { return d.hasUrgent() || len(d.dirtyOwn) > 0 && time.Since(began) < saveTime }
+	for ; force || hasMore() || self != d.published; force, d.published = false, self {
 		step, committed := d.next()
 		step.Config, step.Rank = self.Config, self.Rank
 		step.KeepSilences = d.other != nil && d.other.needsSilences

@@ -17,11 +17,14 @@ type journal struct {
 	dirtyOwn, dirtyLog map[state.Hash]bool
 	history            []*state.Notification
 	expire, forget     []state.AlertRef
+	// urgentOwn is the part of dirtyOwn that receivers are about to learn of.
+	urgentOwn map[state.Hash]bool
 }
 
 func newJournal() journal {
 	return journal{
 		own: map[state.Hash]*state.Alert{}, log: map[state.Hash]*state.Entry{}, dirtyOwn: map[state.Hash]bool{}, dirtyLog: map[state.Hash]bool{},
+		urgentOwn: map[state.Hash]bool{},
 	}
 }
 
@@ -53,8 +56,19 @@ func (j *journal) forgetAlert(it *item) {
 	j.forget = append(j.forget, state.AlertRef{ID: it.id, EndsAt: it.EndsAt})
 }
 
-func (j *journal) dirty() bool {
-	return len(j.dirtyOwn)+len(j.dirtyLog)+len(j.history)+len(j.expire)+len(j.forget) > 0
+// saveFirst marks the new alerts of a lane as urgent. Without their copies, the next dispatcher might never send their ends.
+func (j *journal) saveFirst(l *lane) {
+	for id, it := range l.members {
+		saved := j.view.Own[id]
+		if j.dirtyOwn[id] && !it.Resolved && (saved == nil || saved.Resolved) {
+			j.urgentOwn[id] = true
+		}
+	}
+}
+
+// hasUrgent reports whether there are changes that must be committed before the attempts of a round.
+func (j *journal) hasUrgent() bool {
+	return len(j.urgentOwn)+len(j.dirtyLog)+len(j.history)+len(j.expire)+len(j.forget) > 0
 }
 
 // next returns the next changes, up to the size of a batch, and a function to call once they are committed.
@@ -67,12 +81,16 @@ func (j *journal) next() (step *state.Step, committed func()) {
 		size += bytes
 		return size-bytes < state.BatchBytes
 	}
-	for id := range j.dirtyOwn {
+	addOwn := func(id state.Hash) {
 		if bytes := j.own[id].Size(); bytes > state.BatchBytes {
 			own = append(own, id) // It stays in memory.
 		} else if fits(bytes) {
 			own, step.Own = append(own, id), append(step.Own, j.own[id])
 		}
+	}
+
+	for id := range j.urgentOwn {
+		addOwn(id)
 	}
 	for key := range j.dirtyLog {
 		if fits(j.log[key].Size()) {
@@ -82,9 +100,16 @@ func (j *journal) next() (step *state.Step, committed func()) {
 	step.History = prefix(j.history, func(n *state.Notification) bool { return fits(n.Size()) })
 	step.Expire = prefix(j.expire, func(state.AlertRef) bool { return fits(refBytes) })
 	step.Forget = prefix(j.forget, func(state.AlertRef) bool { return fits(refBytes) })
+	for id := range j.dirtyOwn {
+		if !j.urgentOwn[id] && size < state.BatchBytes {
+			addOwn(id)
+		}
+	}
+
 	return step, func() {
 		for _, id := range own {
 			delete(j.dirtyOwn, id)
+			delete(j.urgentOwn, id)
 		}
 		for _, e := range step.Log {
 			delete(j.dirtyLog, e.Key)

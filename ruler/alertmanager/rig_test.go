@@ -61,11 +61,12 @@ type rig struct {
 
 	mu struct {
 		sync.Mutex
-		rules    []ruler.Alerting
-		readTime time.Duration // of the rules, whenever they have changed
-		edits    int
-		received []received
-		respond  func(w http.ResponseWriter, r *http.Request) (delivered bool)
+		rules     []ruler.Alerting
+		readTime  time.Duration // of the rules, whenever they have changed
+		edits     int
+		batchTime time.Duration // that Raft takes for a command of state.BatchBytes
+		received  []received
+		respond   func(w http.ResponseWriter, r *http.Request) (delivered bool)
 	}
 }
 
@@ -159,7 +160,7 @@ func (r *rig) start() *rigNode {
 	})
 	n.Apply(Settings{User: rigUser})
 	n.Attach(Cluster{
-		Peers: n.peer, State: r.state, Ledger: r.ledger, NodeName: fmt.Sprint("n", len(r.nodes)), Fit: func() bool { return !n.unfit.Load() },
+		Peers: slowRaft{n.peer, r}, State: r.state, Ledger: r.ledger, NodeName: fmt.Sprint("n", len(r.nodes)), Fit: func() bool { return !n.unfit.Load() },
 		Alerting: func(*ledger.Group) []ruler.Alerting {
 			r.mu.Lock()
 			readTime := r.mu.readTime
@@ -195,6 +196,20 @@ func (r *rig) start() *rigNode {
 	}
 	r.nodes = append(r.nodes, n)
 	return n
+}
+
+// slowRaft delays proposals according to their size.
+type slowRaft struct {
+	*peerstest.Node
+	rig *rig
+}
+
+func (s slowRaft) Propose(ctx context.Context, name string, command []byte) ([]byte, error) {
+	s.rig.mu.Lock()
+	batchTime := s.rig.mu.batchTime
+	s.rig.mu.Unlock()
+	time.Sleep(batchTime * time.Duration(len(command)) / state.BatchBytes)
+	return s.Node.Propose(ctx, name, command)
 }
 
 func (n *rigNode) dispatches() bool { return n.rig.state.Dispatcher().Node == n.peer.Self().String() }
