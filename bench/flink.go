@@ -35,6 +35,8 @@ const flinkLabels = `job_id="8d3c1b0e6a5f4c2d9e7b1a3f5c6d8e0f",task_id="cbc357cc
 	`task_attempt_id="6f1e3a9c0b7d4e52a8c1f3b5d7e9a0c2_cbc357ccb763df2852fee8c4fc7d55f2_0_0",` +
 	`operator_id="7df19f87deec5680128845fd9a6ca18d",operator_name="KeyedProcess",`
 
+var flinkBodies = sync.Pool{New: func() any { return new([]byte) }}
+
 // flinkLoad pushes to three nodes. One restarts after a quarter of the run, and all instances are replaced in its third quarter.
 type flinkLoad struct {
 	flinkRun
@@ -76,6 +78,7 @@ func (c *config) runFlink(ctx context.Context, out io.Writer, r flinkRun) error 
 	for slot := range r.instances {
 		instances.Go(func() { l.runSlot(pushing, slot) })
 	}
+	instances.Go(func() { l.logProgress(pushing, m.nodes[1]) })
 	pause(ctx, r.span/4)
 	total, err := l.restartNode(ctx, m)
 	if err != nil {
@@ -96,6 +99,23 @@ func (c *config) runFlink(ctx context.Context, out io.Writer, r flinkRun) error 
 	}
 	l.print(out, total)
 	return errors.Join(l.limitErr, l.check(ctx, m.nodes))
+}
+
+// logProgress shows when pushes fail, and the peaks of a node's CPU time.
+func (l *flinkLoad) logProgress(ctx context.Context, node *server) {
+	const interval = 30 * time.Second
+	var before usage
+	for pause(ctx, interval) {
+		now, err := node.usage()
+		if err != nil {
+			return // The end of the run reports it.
+		}
+		l.mu.Lock()
+		progress("%d pushes acknowledged and %d failed so far; one node uses %.2f cores",
+			len(l.pushes.took), l.failed+l.refused, (now.cpu-before.cpu).Seconds()/interval.Seconds())
+		l.mu.Unlock()
+		before = now
+	}
 }
 
 // restartNode returns what the old process has used.
@@ -142,9 +162,11 @@ func (l *flinkLoad) runSlot(ctx context.Context, slot int) {
 			instance += l.instances
 		}
 
-		body := appendText(nil, l.all, instance, round)
+		body := flinkBodies.Get().(*[]byte)
+		*body = appendText((*body)[:0], l.all, instance, round)
 		began := time.Now()
-		err := conn.put(context.WithoutCancel(ctx), *addr, "/metrics/job/"+jobName(instance), body)
+		err := conn.put(context.WithoutCancel(ctx), *addr, "/metrics/job/"+jobName(instance), *body)
+		flinkBodies.Put(body)
 		l.record(instance, time.Since(began), err)
 	}
 }
@@ -152,11 +174,11 @@ func (l *flinkLoad) runSlot(ctx context.Context, slot int) {
 func (l *flinkLoad) record(instance int, took time.Duration, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	switch {
+	switch response, isResponse := errors.AsType[*pushError](err); {
 	case err == nil:
 		l.pushes.acked[instance]++
 		l.pushes.took = append(l.pushes.took, took)
-	case strings.HasPrefix(err.Error(), "status 4"):
+	case isResponse && response.status < http.StatusInternalServerError:
 		l.refused++
 		l.limitErr = fmt.Errorf("a push was refused after %s: %w", time.Since(l.began).Round(time.Second), err)
 	default:

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -97,6 +98,14 @@ type connection struct {
 	in   *bufio.Reader
 }
 
+// pushError is the response to a push that was not accepted.
+type pushError struct {
+	status int
+	text   string
+}
+
+func (e *pushError) Error() string { return fmt.Sprintf("status %d: %.300s", e.status, e.text) }
+
 // put sends a push as Flink's reporter does: first the header, then the body. If the server has closed the connection,
 // it opens a new one.
 func (c *connection) put(ctx context.Context, addr, path string, body []byte) error {
@@ -104,7 +113,7 @@ func (c *connection) put(ctx context.Context, addr, path string, body []byte) er
 		"Accept: text/html, image/gif, image/jpeg, */*; q=0.2\r\nConnection: keep-alive\r\nContent-Length: %d\r\n\r\n", path, addr, len(body))
 	for known := c.conn != nil; ; known = false {
 		err := c.send(ctx, addr, header, body)
-		if err == nil || !known {
+		if err == nil || !known || errors.As(err, new(*pushError)) {
 			return err
 		}
 	}
@@ -137,7 +146,7 @@ func (c *connection) send(ctx context.Context, addr string, pieces ...[]byte) (e
 	defer resp.Body.Close()
 	text, err := io.ReadAll(resp.Body)
 	if err == nil && resp.StatusCode/100 != 2 {
-		err = fmt.Errorf("status %d: %.300s", resp.StatusCode, text)
+		err = &pushError{status: resp.StatusCode, text: string(text)}
 	}
 	if resp.Close {
 		c.close()
