@@ -40,7 +40,7 @@ func Load(lists []List, o Options) ([]Source, error) {
 	first := map[string]List{} // by absolute path
 	for _, l := range lists {
 		for _, p := range l.Patterns {
-			paths, err := filepath.Glob(p)
+			paths, err := textfile.Glob(p)
 			if err != nil {
 				errs = append(errs, fmt.Errorf("%s: %q: %w", l.Key, p, err))
 			}

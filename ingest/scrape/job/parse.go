@@ -135,7 +135,10 @@ func (p *parser) files(pattern, dir string) {
 	if !filepath.IsAbs(pattern) {
 		pattern = filepath.Join(dir, pattern)
 	}
-	paths, _ := filepath.Glob(pattern) // An invalid pattern matches nothing; see CheckPattern.
+	paths, err := textfile.Glob(pattern)
+	if err != nil && !errors.Is(err, filepath.ErrBadPattern) { // An invalid pattern matches nothing; see CheckPattern.
+		p.errs = append(p.errs, yamlfile.In(pattern, err))
+	}
 	for _, path := range paths {
 		if err := p.file(path); err != nil {
 			p.errs = append(p.errs, yamlfile.In(path, err))
