@@ -109,11 +109,27 @@ func (r *release) systemPackages(out, work, arch string, content []file) error {
 				FileInfo: &files.ContentFileInfo{Owner: "root", Group: "root", Mode: c.mode, MTime: r.time},
 			})
 		}
+		contents = append(contents, r.ownDirectories(contents)...)
 		if err := r.systemPackage(out, arch, f, contents); err != nil {
 			return fmt.Errorf("write the %s package: %w", f.name, err)
 		}
 	}
 	return nil
+}
+
+// ownDirectories returns the parents of some files that belong to Barograph alone. rpm removes only those that a package lists.
+func (r *release) ownDirectories(contents files.Contents) (dirs files.Contents) {
+	listed := map[string]bool{}
+	for _, c := range contents {
+		for dir := filepath.Dir(c.Destination); strings.Contains(dir, "/barograph") && !listed[dir]; dir = filepath.Dir(dir) {
+			listed[dir] = true
+			dirs = append(dirs, &files.Content{
+				Destination: dir, Type: files.TypeDir,
+				FileInfo: &files.ContentFileInfo{Owner: "root", Group: "root", Mode: 0o755, MTime: r.time},
+			})
+		}
+	}
+	return dirs
 }
 
 func (r *release) systemPackage(out, arch string, f format, contents files.Contents) error {

@@ -88,6 +88,7 @@ func testSystemPackage(t *testing.T, dir string, install, upgrade, remove func()
 
 	require.Contains(t, remove(), "rm -r /var/lib/barograph")
 	require.NoFileExists(t, filepath.Join(dir, "usr/bin/barograph"))
+	require.NoDirExists(t, filepath.Join(dir, "usr/share/doc/barograph"))
 	require.DirExists(t, filepath.Join(dir, "var/lib/barograph/wal"))
 }
 
