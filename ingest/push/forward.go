@@ -263,7 +263,7 @@ func (c *Cluster) serveForwarded(ctx context.Context, _ rpc.Identity, stream rpc
 		return &rpc.Error{Code: rpc.Unavailable, Text: errLatePush.Error()}
 	}
 	body := newStreamBody(stream, head.Length)
-	defer body.Close()
+	defer func() { _ = body.Close() }() // It only releases the buffer.
 	r, err := http.NewRequestWithContext(scope.WithUser(ctx, user), head.Method, "/", body)
 	if err != nil {
 		return &rpc.Error{Code: rpc.Invalid, Text: err.Error()}

@@ -15,9 +15,10 @@ import (
 const (
 	// StateName is the name of the State in the replicated state of a cluster.
 	StateName = "pushed"
-	// MaxBytes limits the total size of all groups and their lists for commands of the first version, and RaisedMaxBytes for
-	// those of the second. Neither may change, since all nodes must apply a command alike.
-	MaxBytes       = 16 << 20
+	// MaxBytes limits the total size of all groups and their lists for commands of the first version. It must never change, since
+	// all nodes must apply a command alike.
+	MaxBytes = 16 << 20
+	// RaisedMaxBytes is the same for commands of the second version.
 	RaisedMaxBytes = 32 << 20
 
 	version = 1
