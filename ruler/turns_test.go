@@ -61,11 +61,36 @@ func TestCheapGroupBesideSlowOnes(t *testing.T) {
 
 // Six hundred cheap groups need more than twice the turns that the node has.
 func TestPageBesideManyCheapGroups(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		groups := []string{"\n- {name: page, interval: 5s, rules: [{alert: Down, expr: down}]}"}
+		for i := range 600 {
+			groups = append(groups, fmt.Sprintf("\n- {name: g%d, interval: 5s, rules: [{record: r, expr: modest}]}", i))
+		}
+		f := newFleet(t, 1, groups...)
+		var down atomic.Int64
+		f.edit = func(o *ruler.Options) {
+			o.Query = func(ctx context.Context, expr string, at int64) (promql.Vector, error) {
+				if expr == "modest" {
+					sleepFor(ctx, 300*time.Millisecond)
+				} else if since := down.Load(); since != 0 && at >= since {
+					return one(1), nil
+				}
+				return nil, nil
+			}
+		}
+		f.startAll()
+		time.Sleep(time.Minute)
+		down.Store(time.Now().UnixMilli())
+		time.Sleep(arrives + 6*time.Second)
+		require.NotEmpty(t, f.told("Down"))
+	})
+}
+
+func TestPageBesideManyCheapGroupsAndSlowWork(t *testing.T) {
 	for name, load := range map[string]struct {
 		pageTakes, allowed time.Duration
 		slowGroups         int
 	}{
-		"alone":                   {allowed: 6 * time.Second},
 		"and slow ones":           {slowGroups: 40, allowed: 7 * time.Second},
 		"after a slow evaluation": {pageTakes: 10 * time.Second, allowed: 6 * time.Second},
 	} {
@@ -101,6 +126,7 @@ func TestPageBesideManyCheapGroups(t *testing.T) {
 				}
 				f.startAll()
 				for down.Load() == 0 {
+					require.Less(t, time.Since(warm), time.Minute, "the page is not evaluated")
 					time.Sleep(100 * time.Millisecond)
 				}
 				require.Less(t, time.Since(time.UnixMilli(down.Load())), arrives+load.pageTakes+load.allowed)
