@@ -267,7 +267,7 @@ func (g *Gateway) visit(ctx context.Context, key groups.Group, each func(*group)
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	one, err := g.hold(ctx, key, false)
+	one, err := g.hold(ctx, key)
 	if one == nil || err != nil {
 		return err
 	}

@@ -143,9 +143,9 @@ func (g *Gateway) now() int64 { return g.opts.Intake.Limits().Now().UnixMilli() 
 
 func (g *Gateway) every() schedule { return schedule(g.settings.Load().Interval.Milliseconds()) }
 
-// hold returns a group, held, that the caller gives back by release. One that is not there is made, unless make is false: then it is nil.
-func (g *Gateway) hold(ctx context.Context, key groups.Group, make bool) (*group, error) {
-	one, err := g.holdAsIs(ctx, key, make)
+// hold returns a group that the caller must release, or nil if there is none.
+func (g *Gateway) hold(ctx context.Context, key groups.Group) (*group, error) {
+	one, err := g.holdAsIs(ctx, key, false)
 	if one == nil {
 		return nil, err
 	}
@@ -156,10 +156,10 @@ func (g *Gateway) hold(ctx context.Context, key groups.Group, make bool) (*group
 	return one, nil
 }
 
-// holdAsIs is hold for a caller that calls ready itself.
-func (g *Gateway) holdAsIs(ctx context.Context, key groups.Group, make bool) (*group, error) {
+// holdAsIs is hold for a caller that calls ready itself. It can create a missing group.
+func (g *Gateway) holdAsIs(ctx context.Context, key groups.Group, create bool) (*group, error) {
 	for {
-		one, err := g.find(key, make)
+		one, err := g.find(key, create)
 		if one == nil || err != nil {
 			return nil, err
 		}
@@ -495,7 +495,7 @@ func (g *Gateway) delete(ctx context.Context, key groups.Group, now int64) (err 
 		if expected {
 			g.adoptGroup(key, list)
 		}
-		if one, err = g.hold(ctx, key, false); err != nil || one == nil && !expected {
+		if one, err = g.hold(ctx, key); err != nil || one == nil && !expected {
 			return err
 		}
 	}

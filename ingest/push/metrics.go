@@ -65,5 +65,9 @@ func newMetrics(reg prometheus.Registerer, g *Gateway) *metrics {
 		Name: "barograph_push_overlapping_series",
 		Help: "Series that are in more than one of the node's pushed groups. Only the newest push of each is stored again.",
 	}, func() float64 { return float64(g.overlaps.count()) })
+	f.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "barograph_push_waiting_requests",
+		Help: "Pushes of new or changed groups that are waiting for their turn.",
+	}, func() float64 { return float64(g.parsing.waiting.Load()) })
 	return m
 }

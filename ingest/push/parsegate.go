@@ -3,6 +3,7 @@ package push
 import (
 	"context"
 	"runtime"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/semaphore"
@@ -25,6 +26,7 @@ type parseGate struct {
 	bytes *semaphore.Weighted
 	// maxWeight lets small pushes pass beside a huge one.
 	maxWeight int64
+	waiting   atomic.Int64
 }
 
 func newParseGate() parseGate {
@@ -48,6 +50,9 @@ func (t *parseTicket) enter(ctx context.Context) error {
 	if t.entered {
 		return nil
 	}
+
+	t.gate.waiting.Add(1)
+	defer t.gate.waiting.Add(-1)
 
 	ctx, cancel := context.WithTimeout(ctx, parseWait)
 	defer cancel()

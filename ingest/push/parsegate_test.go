@@ -29,6 +29,7 @@ func TestCrowdOfNewGroupsTakesTurns(t *testing.T) {
 		w.takes = writeTakes
 		require.Equal(t, http.StatusOK, w.push("PUT", "/metrics/job/known", text))
 
+		unknown := crowd
 		for _, want := range []int{inTime, crowd} {
 			var accepted atomic.Int64
 			var pushers sync.WaitGroup
@@ -44,6 +45,7 @@ func TestCrowdOfNewGroupsTakesTurns(t *testing.T) {
 				})
 			}
 			synctest.Wait()
+			require.EqualValues(t, unknown-atOnce, w.parsing.waiting.Load())
 
 			began := time.Now()
 			require.Equal(t, http.StatusOK, w.push("PUT", "/metrics/job/known", strings.ReplaceAll(text, "1", "7")))
@@ -52,6 +54,8 @@ func TestCrowdOfNewGroupsTakesTurns(t *testing.T) {
 			pushers.Wait()
 			require.EqualValues(t, want, accepted.Load())
 			require.Len(t, w.lists(), 1+want)
+			require.Zero(t, w.parsing.waiting.Load())
+			unknown = crowd - want
 		}
 	})
 }
