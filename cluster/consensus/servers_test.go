@@ -328,6 +328,10 @@ func TestGoldenVoters(t *testing.T) {
 		{"1 2 3 4 5", "1a 2a 3b 4b 5c!5m 6c 7c"},
 		{"1 2 3", "1a 2b 3c 4d!10s"},
 		{"2 3 4", "1a 2a 3a 4a"},
+		{"1 2 3 4 5", "1a 2a 3a 4b 5c"},
+		{"1 2 3 4 5", "1a 2a 3a 4b!10s 5c!10s"},
+		{"1 4 5", "1a 2a 3a 4b!10s 5c"},
+		{"1 4 5", "1a 2a 3a 4b 5c 6b"},
 	} {
 		fmt.Fprintf(&b, "%s; %s\n", c.now, c.candidates)
 		now := servers(c.now)
@@ -385,6 +389,35 @@ func TestVotersSettle(t *testing.T) {
 		if alive > 0 {
 			require.Equal(t, 1, voters%2, "seed %d: %s", seed, text(now))
 			require.LessOrEqual(t, voters, 5, "seed %d", seed)
+		}
+	}
+}
+
+func TestVotersSurviveOneOfThreeZones(t *testing.T) {
+	for layout, want := range map[string]int{
+		"1a 2b 3c":          3,
+		"1a 2a 3b 4c":       3,
+		"1a 2a 3a 4b 5c":    3,
+		"1a 2a 3a 4a 5b 6c": 3,
+		"1a 2a 3b 4b 5c":    5,
+		"1a 2a 3a 4b 5b 6c": 5,
+		"1a 2a 3a 4b 5c 6d": 5,
+	} {
+		all, now := candidates(layout), servers("1 2 3")
+		for range 20 {
+			now = Voters(now, all, 5, time.Minute)
+		}
+
+		voters, inZone := 0, map[string]int{}
+		for _, c := range all {
+			if s, _ := find(now, c.ID); s.Voter {
+				voters++
+				inZone[c.Zone]++
+			}
+		}
+		require.Equal(t, want, voters, layout)
+		for zone, lost := range inZone {
+			require.Greater(t, voters-lost, voters/2, "%s without zone %s", layout, zone)
 		}
 	}
 }

@@ -28,7 +28,7 @@ const fewestVoters = 3
 // The aim is an odd number of voters, at most most. Candidates are alive, or are voters that have been dead for less
 // than grace. They are chosen from all zones in turn, and present voters of a zone first. Voters that have been dead
 // for longer are replaced. They remain voters only if there is no replacement and fewer than three voters would be
-// left.
+// left. There are only three voters if that keeps one zone from holding the majority.
 func Voters(now []Server, candidates []Candidate, most int, grace time.Duration) []Server {
 	votes := map[placement.NodeID]bool{}
 	for _, s := range now {
@@ -54,7 +54,27 @@ func Voters(now []Server, candidates []Candidate, most int, grace time.Duration)
 	if len(want) == 0 {
 		return slices.Clone(now)
 	}
+	if few := choose(fit, fewestVoters, votes); dependsOnOneZone(want) && !dependsOnOneZone(few) && mayShrink(now, few) {
+		want = few
+	}
 	return oneStep(now, servers, want, append(fit, dead...))
+}
+
+// dependsOnOneZone reports whether the loss of a zone can leave the voters without a majority.
+func dependsOnOneZone(voters []Candidate) bool {
+	inZone := map[string]int{}
+	largest := 0
+	for _, c := range voters {
+		inZone[c.Zone]++
+		largest = max(largest, inZone[c.Zone])
+	}
+	return 2*largest >= len(voters)
+}
+
+// mayShrink reports whether the group may be limited to the given voters. While one of those is down, it may need the others.
+func mayShrink(now []Server, to []Candidate) bool {
+	voters := slices.DeleteFunc(slices.Clone(now), func(s Server) bool { return !s.Voter })
+	return len(voters) <= len(to) || !slices.ContainsFunc(to, func(c Candidate) bool { return !c.Alive })
 }
 
 // odd returns the largest odd number up to n, or 0.
