@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -41,10 +42,18 @@ func TestDocsOfCommands(t *testing.T) {
 A command exits with 0 if it succeeds, with 1 if it fails, and with 2 if its command line is wrong. ` + "`barograph COMMAND --help`" + ` prints the same information as this page.
 `)
 	app, _ := newApp(streams{out: io.Discard, err: io.Discard})
+
+	page.WriteString("\n## Connection flags\n\n| Flag | Description |\n|---|---|\n")
+	var connection []string
+	for _, name := range []string{"url", "token-file", "tenant", "http.config.file"} {
+		connection = append(connection, flagRow(app.GetCommand("restore").GetFlag(name).Model()))
+	}
+	page.WriteString(strings.Join(connection, ""))
+
 	for _, section := range commandSections(app.Model()) {
 		fmt.Fprintf(&page, "\n## %s\n", section.Title)
 		for _, c := range section.Items {
-			describeCommand(&page, c)
+			describeCommand(&page, c, connection)
 		}
 	}
 
@@ -57,42 +66,53 @@ A command exits with 0 if it succeeds, with 1 if it fails, and with 2 if its com
 	require.Equal(t, page.String(), string(have), "docs/reference/commands.md is outdated: run `make generate`")
 }
 
-func describeCommand(page io.Writer, c *kingpin.CmdModel) {
-	escape := strings.NewReplacer("|", `\|`, "<", "&lt;", "$", `\$`, "*", `\*`).Replace
-	fmt.Fprintf(page, "\n### barograph %s\n\n%s\n", c.FullCommand, escape(c.Help))
+var escapeMarkdown = strings.NewReplacer("|", `\|`, "<", "&lt;", "$", `\$`, "*", `\*`).Replace
+
+// describeCommand writes the section of a command. If that has all rows of the connection flags, a link replaces them.
+func describeCommand(page io.Writer, c *kingpin.CmdModel, connection []string) {
+	fmt.Fprintf(page, "\n### barograph %s\n\n%s\n", c.FullCommand, escapeMarkdown(c.Help))
 	if c.Name == "serve" {
 		fmt.Fprint(page, "\nIts flags are described under [Configuration](configuration.md#flags-of-barograph-serve).\n")
 		return
 	}
-	if len(c.Args)+len(c.Flags) == 0 {
-		return
-	}
 
-	fmt.Fprint(page, "\n| Argument or flag | Description |\n|---|---|\n")
+	var rows []string
 	for _, arg := range c.Args {
 		name := strings.ToUpper(arg.Name)
 		if !arg.Required {
 			name = "[" + name + "]"
 		}
-		fmt.Fprintf(page, "| `%s` | %s |\n", name, escape(arg.Help))
+		rows = append(rows, fmt.Sprintf("| `%s` | %s |\n", name, escapeMarkdown(arg.Help)))
 	}
 	for _, f := range c.Flags {
-		if f.Hidden {
-			continue
+		if !f.Hidden {
+			rows = append(rows, flagRow(f))
 		}
-		name, help := "--"+f.Name, escape(f.Help)
-		if f.PlaceHolder != "" {
-			name += "=" + f.PlaceHolder
-		}
-		if f.Required {
-			help += " Required."
-		}
-		if value := strings.Join(f.Default, ","); value != "" {
-			help += " Default: `" + value + "`."
-		}
-		if f.Envar != "" {
-			help += " Variable: `" + f.Envar + "`."
-		}
-		fmt.Fprintf(page, "| `%s` | %s |\n", strings.ReplaceAll(name, "|", `\|`), help)
 	}
+
+	own := slices.DeleteFunc(slices.Clone(rows), func(row string) bool { return slices.Contains(connection, row) })
+	if len(own)+len(connection) == len(rows) {
+		fmt.Fprint(page, "\nIt takes the [connection flags](#connection-flags).\n")
+		rows = own
+	}
+	if len(rows) > 0 {
+		fmt.Fprint(page, "\n| Argument or flag | Description |\n|---|---|\n", strings.Join(rows, ""))
+	}
+}
+
+func flagRow(f *kingpin.FlagModel) string {
+	name, help := "--"+f.Name, escapeMarkdown(f.Help)
+	if f.PlaceHolder != "" {
+		name += "=" + f.PlaceHolder
+	}
+	if f.Required {
+		help += " Required."
+	}
+	if value := strings.Join(f.Default, ","); value != "" {
+		help += " Default: `" + value + "`."
+	}
+	if f.Envar != "" {
+		help += " Variable: `" + f.Envar + "`."
+	}
+	return fmt.Sprintf("| `%s` | %s |\n", strings.ReplaceAll(name, "|", `\|`), help)
 }

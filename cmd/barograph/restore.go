@@ -50,7 +50,7 @@ func restoreCommand(app *kingpin.Application) command {
 	clause.Flag("start", "Restore only the samples from this time on.").PlaceHolder("TIME").StringVar(&c.start)
 	clause.Flag("end", "Restore only the samples up to this time.").PlaceHolder("TIME").StringVar(&c.end)
 	clause.Flag("match", "Restore only the series that match this selector. Can be repeated.").PlaceHolder("SELECTOR").StringsVar(&c.match)
-	clause.Flag("samples-only", "Leave out rule groups and pushed groups, so that a drill sends no alerts. --start, --end and --match imply it.").
+	clause.Flag("samples-only", "Leave out rule groups, silences and pushed groups, so that a drill sends no alerts. --start, --end and --match imply it.").
 		BoolVar(&c.samplesOnly)
 	clause.Flag("dry-run", "Print what would be restored, and send nothing.").BoolVar(&c.dryRun)
 	return command{clause: clause, run: interruptible(c.run, "interrupted; some samples may be restored already, and it is safe to run the command again")}
