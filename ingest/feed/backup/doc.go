@@ -2,7 +2,7 @@
 // their own shards, and the leader writes the manifest. Package archive has the format, and package restore reads it.
 //
 //	leader                                                       any node
-//	what has changed since the cursor? (follow/source)
+//	what has changed since the cursor? (standby/source)
 //	  │ feed.Cursor: these times enter the backlog
 //	  ├── task: a time range and some partitions ──────────────► read, upload bundles
 //	  │   ◄── segments ─────────────────────────────────────────
