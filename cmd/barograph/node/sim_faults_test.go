@@ -127,6 +127,7 @@ func names(nodes []*simNode) []string {
 // crash ends processes at once, with some of what was not synced lost; they start again later.
 func (m *simulation) crash(keep int, nodes []*simNode) func() {
 	m.note("FAULT: %s crash, %d %% of what was not synced is kept", names(nodes), keep)
+	m.recordRuleProgress()
 	m.kill(m.faults, keep, nodes...)
 	return func() { m.startAll(nodes) }
 }

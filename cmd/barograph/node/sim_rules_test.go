@@ -192,12 +192,52 @@ func (m *simulation) awaitBacklog() {
 	m.fail("rules still wait for a backlog after %s", backlogTime)
 }
 
+// ruleProgress has the last timestamp of simRules that had been committed at a time.
+type ruleProgress struct{ time, committed int64 }
+
+// recordRuleProgress is called before a crash.
+func (m *simulation) recordRuleProgress() {
+	var committed int64
+	if len(m.atCrashes) > 0 { // A node that has just started may know less.
+		committed = m.atCrashes[len(m.atCrashes)-1].committed
+	}
+	for _, n := range m.nodes {
+		p := n.running()
+		if p == nil || p.node.ruling.Load() == nil {
+			continue
+		}
+		view, _ := p.node.ruling.Load().ledger.View()
+		for _, g := range view.Groups {
+			if g.Key.Name == "sim" {
+				committed = max(committed, g.At)
+			}
+		}
+	}
+
+	if committed != 0 {
+		m.note("rules are evaluated up to %d", committed)
+		m.atCrashes = append(m.atCrashes, ruleProgress{time.Now().UnixMilli(), committed})
+	}
+}
+
+// firstSkipped returns the time from which an outage may leave out the evaluations of alerts. That includes those which an
+// earlier fault had held up until the nodes crashed.
+func (m *simulation) firstSkipped(o ledger.Outage) int64 {
+	onTime := o.Begin - simArrives.Milliseconds() - simRuleInterval
+	for _, p := range slices.Backward(m.atCrashes) {
+		if o.Begin <= p.time && p.time <= o.End {
+			return min(onTime, p.committed+simRuleInterval)
+		}
+	}
+	return onTime
+}
+
 // blind are the times in which alerts may be others than rules alone say: of each outage, and the waves that it touches.
 func (m *simulation) blind(at int64) bool {
 	for _, n := range m.nodes {
 		view, _ := n.running().node.ruling.Load().ledger.View()
 		for _, o := range view.Outages {
-			from, to := o.Begin-simArrives.Milliseconds()-simRuleInterval, o.End+simRuleInterval
+			from, to := m.firstSkipped(o), o.End+simRuleInterval
 			if o.End-o.Begin > time.Minute.Milliseconds() { // Alerts are held.
 				to += (5 * time.Minute).Milliseconds()
 			}

@@ -133,6 +133,8 @@ type simulation struct {
 	flood    *flood   // nil if overload is not among the faults
 
 	removesSeries bool // The heads keep removing series, and a node with hints is drained first.
+
+	atCrashes []ruleProgress
 }
 
 func newSimulation(t *testing.T, seed uint64) *simulation {
