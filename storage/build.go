@@ -67,7 +67,11 @@ func (db *DB) build(ctx context.Context, f *head.Flush, m flushCursor) (_ []*blo
 			err = db.mark(b.format)
 		}
 	}
-	builders := slices.Collect(maps.Values(b.builders))
+
+	builders := make([]*block.Builder, 0, len(b.builders))
+	for _, start := range slices.Sorted(maps.Keys(b.builders)) {
+		builders = append(builders, b.builders[start])
+	}
 	if err != nil {
 		discard(builders)
 		return nil, err
