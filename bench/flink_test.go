@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"net/http"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -10,10 +11,11 @@ import (
 func TestFlinkLoadTellsLimitsFromFailures(t *testing.T) {
 	l := &flinkLoad{pushes: sent{acked: make([]int, 1)}}
 	l.record(0, 0, nil)
-	l.record(0, 0, errors.New("status 503: stopping"))
+	l.record(0, 0, &pushError{status: http.StatusServiceUnavailable, text: "stopping"})
+	l.record(0, 0, errors.New("connection refused"))
 	require.NoError(t, l.limitErr)
 
-	l.record(0, 0, errors.New("status 429: too many series"))
+	l.record(0, 0, &pushError{status: http.StatusTooManyRequests, text: "too many series"})
 	require.ErrorContains(t, l.limitErr, "too many series")
-	require.Equal(t, []int{1, 1, 1}, []int{l.pushes.acked[0], l.failed, l.refused})
+	require.Equal(t, []int{1, 2, 1}, []int{l.pushes.acked[0], l.failed, l.refused})
 }
