@@ -380,7 +380,8 @@ func TestInactiveSeriesAreForgotten(t *testing.T) {
 		w := newWorld(t, 1)
 		w.startAll(`[{url: "http://receiver/write", queue_config: {batch_send_deadline: 1m}}]`)
 		w.scrape(50, time.Minute, time.Minute)
-		w.scrape(1, 5*time.Minute, (forgetSweeps+2)*sweepInterval)
+		// A sweep waits for the next task, so each can be late by one scrape interval.
+		w.scrape(1, time.Minute, (forgetSweeps+2)*sweepInterval)
 		time.Sleep(time.Minute)
 		w.nodes[0].kill()
 		count := 0
