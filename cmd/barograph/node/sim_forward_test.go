@@ -441,6 +441,7 @@ func (m *simulation) failover() {
 		if !m.settle("the failover") {
 			return
 		}
+		m.awaitHealedLinks(receiver, coordinator)
 		m.mustWriteAll(receiver) // This one may be the probe.
 		time.Sleep(hop)
 		before := m.metric(coordinator, "barograph_coordinator_forwarded_samples_total")
@@ -449,6 +450,22 @@ func (m *simulation) failover() {
 		}
 		time.Sleep(seenAfter)
 		m.readAll("after the failover")
+	}
+}
+
+// awaitHealedLinks waits until an observer counts a node that was paused as fit. The timers of a paused node keep running. If its
+// probes fail before gossip gives up on its peers, it leaves its work to the others for a minute (package links).
+func (m *simulation) awaitHealedLinks(observer, n *simNode) {
+	hasHealed := func() bool {
+		return len(n.member().cluster.Links().Links()) == 0 && observer.running().node.fitness.Fit(n.id())
+	}
+	if hasHealed() {
+		return
+	}
+
+	m.note("the links of %s are healing", n.name)
+	if !m.eventually(time.Minute+10*time.Second, hasHealed) {
+		m.fail("%s still takes %s for unfit", observer.name, n.name)
 	}
 }
 
