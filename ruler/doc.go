@@ -52,8 +52,9 @@
 // # Promotion and restore
 //
 // A promoted standby (Options.Takeover) inherits the alerts of its former primary, and then proceeds as after an outage
-// (takeover.go). In a group that is restored from a backup (restore.go), the first evaluation continues the alerts that it finds,
-// from their samples of ALERTS_FOR_STATE at the time of the backup.
+// (takeover.go). After a split brain, it records the seconds that neither site has evaluated (seam.go). In a group that is restored
+// from a backup (restore.go), the first evaluation continues the alerts that it finds, from their samples of ALERTS_FOR_STATE at the
+// time of the backup.
 //
 // # No duplicate and no false alerts
 //

@@ -43,7 +43,7 @@ type evaluation struct {
 	continues int64
 	// inherits is set if the rules only take over the alerts of that cluster.
 	inherits bool
-	// makesUp is set for a timestamp that an active site has skipped.
+	// makesUp is set for a timestamp that an active or a promoted site has skipped.
 	makesUp bool
 	// replaced has the outputs in which new rules of the group replace removed ones.
 	replaced map[output]*replacement

@@ -115,16 +115,21 @@ func (u *runner) publishMadeUp(ctx context.Context, other OtherSite) {
 	})
 }
 
-// recordMissing evaluates the recording rules for a skipped timestamp. It returns false when ctx has ended.
+// recordMissing is recordSkipped, except at the timestamps that a cluster of its own would skip too: those for which no sender has
+// delivered samples.
 func (u *runner) recordMissing(ctx context.Context, at int64) bool {
-	e := u.evaluation(at)
-	defer u.finish(e)
-
-	// A cluster of its own would skip the same timestamps: those for which no sender has delivered samples.
-	e.coverage = coverageAt(u.outages(), e.queryTime(), u.opts.Grace, false)
-	if e.coverage.noRecords {
+	if coverageAt(u.outages(), at-u.group.QueryOffset.Milliseconds(), u.opts.Grace, false).noRecords {
 		return true
 	}
+	return u.recordSkipped(ctx, at)
+}
+
+// recordSkipped evaluates the recording rules for a skipped timestamp. It returns false when ctx has ended.
+func (u *runner) recordSkipped(ctx context.Context, at int64) bool {
+	e := u.evaluation(at)
+	defer u.finish(e)
+	e.coverage = coverageAt(u.outages(), e.queryTime(), u.opts.Grace, false)
+	e.coverage.noRecords = false
 
 	// The group's current series did not exist at that time, so they get no stale markers.
 	e.coverage.noAlerts, e.before, e.makesUp = true, memory{}, true

@@ -95,6 +95,9 @@ type Options struct {
 
 	// Takeover is set if this cluster has taken over from another one, whose alerts it continues.
 	Takeover Takeover
+	// MergedUntil returns when the last former primary resigned whose samples have been merged, in Unix milliseconds, or 0 if there
+	// is none. It may be nil.
+	MergedUntil func() int64
 
 	// OtherSite is nil unless this cluster is one of two active sites.
 	OtherSite func() OtherSite

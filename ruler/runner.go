@@ -57,6 +57,8 @@ type runner struct {
 	madeUp int64
 	// lacked is when an evaluation last found that such a site has samples to copy.
 	lacked time.Time
+	// seamClosed is set once nothing is left to record for the time of a promotion; see seam.go.
+	seamClosed bool
 
 	deferred int64 // see ledger.Group.Deferred
 	// recorders is the result of inputGroups for the groups that shape identifies, and inputs has their progress.
@@ -80,7 +82,7 @@ func (r *Ruler) newRunner(g *ledger.Group, p *parsed, before *runner) *runner {
 	if before != nil {
 		u.hold, u.forced, u.relabelled = before.hold, before.forced, before.relabelled
 		u.account, u.madeUp, u.lacked = before.account, before.madeUp, before.lacked
-		u.unwritable = before.unwritable
+		u.unwritable, u.seamClosed = before.unwritable, before.seamClosed
 		u.account.keep(u.group.Rules, u.memory.series) // Removed rules make room for new ones.
 	}
 	if t := &r.opts.Takeover; t.concerns(u.at, u.since) { // What the ledger may have is of a time before the other cluster.
@@ -120,6 +122,7 @@ func (u *runner) run(ctx, all context.Context) {
 			at = u.firstCovered(at, rules.Alerting)
 		}
 		if backlog == nil {
+			u.closeSeam(ctx)
 			u.makeUp(ctx, u.due(u.group, at))
 		}
 		if !backoff.Sleep(ctx, u.opts.Clock.Until(u.due(u.group, at))) || !u.awaitRecorded(ctx, at) {

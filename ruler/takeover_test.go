@@ -77,6 +77,7 @@ type sites struct {
 	primary, standby *fleet
 	// The series x has arrived up to arrived. It is 1 until healed, and then 0.
 	arrived, healed atomic.Int64
+	mergedUntil     atomic.Int64
 }
 
 func newSites(t *testing.T) *sites {
@@ -109,7 +110,10 @@ func (s *sites) failOver(until time.Time, downtime time.Duration) {
 
 	s.primary, s.standby = s.standby, s.primary
 	takeover := ruler.Takeover{At: time.Now().UnixMilli(), Until: until.UnixMilli()}
-	s.primary.edit = func(o *ruler.Options) { o.Last, o.Takeover = s.primary.last, takeover }
+	s.primary.edit = func(o *ruler.Options) {
+		o.Last, o.Takeover = s.primary.last, takeover
+		o.MergedUntil = s.mergedUntil.Load
+	}
 	s.primary.notices = nil
 	s.primary.startAll()
 }

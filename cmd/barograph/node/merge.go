@@ -63,6 +63,14 @@ func (s *stack) mergeImport(ctx context.Context, batch []chunk.Series) (stored b
 	return s.merger.Import(ctx, t.Until, batch)
 }
 
+// mergedUntil is ruler.Options.MergedUntil.
+func (s *stack) mergedUntil() (until int64) {
+	for _, resigned := range s.states.standby.Cursor().Site.Merged {
+		until = max(until, resigned)
+	}
+	return until
+}
+
 // mergeProfile describes the samples that this site generates or elects.
 func (s *stack) mergeProfile() merge.Profile {
 	p := merge.Profile{PushInterval: time.Duration(s.file.Load().Barograph.Push.Interval).Milliseconds()}

@@ -51,7 +51,7 @@ func (s *stack) openRules(*scope) (err error) {
 		ExternalURL: s.external, Resend: time.Duration(c.ResendDelay), CatchUp: time.Duration(c.CatchUp),
 		Grace: time.Duration(c.Grace), GraceIsLimit: c.GraceGiven,
 		Concurrency: c.MaxConcurrentEvals, Timeout: time.Duration(s.options.Query.Timeout),
-		Takeover: s.takeover(), Clock: s.clock, Logger: s.logger, Registerer: s.registry,
+		Takeover: s.takeover(), MergedUntil: s.mergedUntil, Clock: s.clock, Logger: s.logger, Registerer: s.registry,
 	}
 	if s.duties.Pairs {
 		opts.OtherSite = func() ruler.OtherSite { return ruler.OtherSite(s.site.Load().Coverage()) }
