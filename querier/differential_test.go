@@ -172,6 +172,8 @@ type differential struct {
 	user    *scope.User          // who queries the engines in columns
 	// ownChunks says that columns has the samples in other chunks, and so may select other series without any in the range.
 	ownChunks bool
+	// hasCache says that the engines in columns have a result cache.
+	hasCache bool
 	// slices is nil unless the engines in columns cut range queries into tiny slices.
 	slices *sliceCounter
 }
@@ -390,6 +392,9 @@ func (d *differential) compareWith(q request, cached bool) {
 			other.Close()
 		}
 	}
+	if cached && d.hasCache && !slices.Equal(said, own) {
+		said = asCached(said)
+	}
 	require.Equal(d.t, said, own, where)
 	if cached {
 		return
@@ -414,6 +419,16 @@ func notes(r *querier.Result, expr string) []string {
 	all := slices.Concat(warnings, infos)
 	slices.Sort(all)
 	return all
+}
+
+var monotonicityFigures = regexp.MustCompile(`, from buckets .* samples from \S+ to \S+`)
+
+// asCached returns annotations as the result cache keeps them: the info about monotonicity loses its figures.
+func asCached(original []string) (cached []string) {
+	for _, note := range original {
+		cached = append(cached, monotonicityFigures.ReplaceAllString(note, ""))
+	}
+	return cached
 }
 
 // difference describes the difference between two values, apart from the order of vectors.

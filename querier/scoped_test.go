@@ -62,6 +62,7 @@ func TestScopedDifferential(t *testing.T) {
 				d.again = d.plain
 				d.metrics = prometheus.NewRegistry()
 				opts.Plain, opts.CacheBytes, opts.Registerer = setup == "promql", 64<<20, d.metrics
+				d.hasCache = true
 				if setup == "cluster" {
 					d.columns = d.openCluster(opts)[:1]
 				} else {
