@@ -81,3 +81,23 @@ func TestShortCallsKeepLinkOpen(t *testing.T) {
 		require.Zero(t, value(a.metrics.links[dialling][Interactive]))
 	})
 }
+
+// A peer that closes an unused link may have heard nothing on it, which is a reason to probe that peer.
+func TestClosedUnusedLinkIsReported(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		p := newPipes()
+		a := pipeNode(t, p, 1)
+		p.impostor(t, "deaf", func(c net.Conn) {
+			welcomes(t, c, 9)
+			time.Sleep(5 * time.Second)
+			_ = c.Close()
+		})
+		_, err := a.pool.link(soon(t), Peer{id(9), "deaf"}, Interactive)
+		require.NoError(t, err)
+		require.Empty(t, a.TakeFailed())
+
+		time.Sleep(6 * time.Second)
+		require.Contains(t, a.TakeFailed(), id(9))
+		require.Zero(t, value(a.metrics.lost[lostBroken]), "no request has failed")
+	})
+}

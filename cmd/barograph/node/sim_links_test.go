@@ -117,7 +117,9 @@ func (f linkFault) run(m *month) {
 	m.note("FAULT: %s has the firewall %+v, first towards %s", sick[0].name, f, peers[0].name)
 	m.filter(peers, sick, f.inbound)
 	m.filter(sick, peers, f.outbound)
-	if f.inbound == smallFrames { // Until a large packet is sent, nothing is broken.
+
+	// A fault shows only once it drops a packet. The usual load may have no large ones, and none at all for a single link.
+	if f.inbound == smallFrames || f.onePeer {
 		m.load.clients.Go(func() { m.sendLargePackets(peers[0]) })
 	}
 
