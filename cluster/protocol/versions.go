@@ -14,9 +14,10 @@ const (
 	Release050 = 9
 	Release060 = 10
 	Release070 = 11
+	Release080 = 12
 
 	// Current is the version of this program.
-	Current = Release070
+	Current = Release080
 )
 
 // The version that each feature needs.
@@ -106,6 +107,8 @@ func Release(version uint8) string {
 		return "0.6.0"
 	case version <= Release070:
 		return "0.7.0"
+	case version <= Release080:
+		return "0.8.0"
 	}
 	return fmt.Sprintf("protocol version %d", version)
 }
