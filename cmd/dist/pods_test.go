@@ -22,8 +22,8 @@ var runPods = flag.Bool("pods.run", false, "run TestPods, which takes up to an h
 
 // The release whose chart and image TestPods upgrades.
 const (
-	previousVersion = "0.6.0"
-	previousCommit  = "7b5bd9df"
+	previousVersion = "0.7.0"
+	previousCommit  = "5e88f06e"
 )
 
 // An operator follows the manual on a real kubelet, while a client writes.

@@ -40,7 +40,7 @@ var ciTests = []choice{
 	{dir: "querier", tests: "TestNativeDifferential|TestSlicedDifferential|TestDownsampledProperties"},
 
 	{dir: e2eDir, tests: "TestFixturesOfReleases|TestReleasedData|TestReleasedCluster|TestKillUnderLoad"},
-	{dir: e2eDir, tests: "TestRollbackToPreviousRelease|TestQueriesAcrossReleases", subtests: "0.6.0"},
+	{dir: e2eDir, tests: "TestRollbackToPreviousRelease|TestQueriesAcrossReleases", subtests: "0.7.0"},
 
 	{dir: "storage/head", tests: quick, mode: race},
 	{dir: "storage/wal", tests: quick, mode: race},

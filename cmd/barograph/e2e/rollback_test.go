@@ -40,7 +40,7 @@ type rollback struct {
 // The backup, a standby and a destination of remote write keep up throughout, and the first two get every backfill.
 func TestRollbackToPreviousRelease(t *testing.T) {
 	prometheus := testenv.Program(t, "prometheus")
-	for _, rel := range []release{release06, release05, release04} {
+	for _, rel := range []release{release07, release06, release05, release04} {
 		for name, size := range rollbackSizes {
 			t.Run(rel.version()+"/"+name, func(t *testing.T) {
 				previous := rel.buildToUpgrade(t)
@@ -79,35 +79,38 @@ func (r *rollback) upgradeTwice(from release) {
 	r.requireRestorable(binary)
 }
 
-// Nodes that came from 0.5.0 and have never finalized 0.6.0 can return to either. Once they finalize 0.6.0, they can return to that.
+// Nodes that have never finalized the upgrade to a release can return to it, or to the one before. Once they have finalized it, they
+// can return only to that release.
 func TestRollbackPastUnfinalizedRelease(t *testing.T) {
 	prometheus := testenv.Program(t, "prometheus")
-	for name, size := range rollbackSizes {
-		t.Run(release05.version()+"/"+name, func(t *testing.T) {
-			oldest, previous := release05.build(t), release06.build(t)
-			beside(t)
-			r := newRollback(t, size, oldest, prometheus)
-			defer r.load.start()()
-			r.fill()
+	for from, next := range map[release]release{release06: release07, release05: release06} {
+		for name, size := range rollbackSizes {
+			t.Run(from.version()+"/"+name, func(t *testing.T) {
+				oldest, previous := from.build(t), next.build(t)
+				beside(t)
+				r := newRollback(t, size, oldest, prometheus)
+				defer r.load.start()()
+				r.fill()
 
-			for _, program := range []string{previous, binary, previous, binary} {
-				r.beginTrial(program)
+				for _, program := range []string{previous, binary, previous, binary} {
+					r.beginTrial(program)
+					r.work()
+					r.requireRollbackTo(from)
+				}
+
+				r.requireRestorable(oldest)
+				r.switchTo(oldest)
 				r.work()
-				r.requireRollbackTo(release05)
-			}
 
-			r.requireRestorable(oldest)
-			r.switchTo(oldest)
-			r.work()
-
-			r.backfill()
-			r.beginTrial(previous)
-			r.command(r.nodes[0], "finalize")
-			r.beginTrial(binary)
-			r.work()
-			r.requireRollbackTo(release06)
-			r.requireRestorable(previous)
-		})
+				r.backfill()
+				r.beginTrial(previous)
+				r.command(r.nodes[0], "finalize")
+				r.beginTrial(binary)
+				r.work()
+				r.requireRollbackTo(next)
+				r.requireRestorable(previous)
+			})
+		}
 	}
 }
 

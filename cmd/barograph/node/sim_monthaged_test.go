@@ -47,8 +47,10 @@ func startingRelease(seed uint64) uint8 {
 		return protocol.Release040
 	case 2, 9, 10:
 		return protocol.Release050
+	case 3:
+		return protocol.Release060
 	}
-	return protocol.Release060
+	return protocol.Release070
 }
 
 func TestFailedMonthsKeepTheirRelease(t *testing.T) {

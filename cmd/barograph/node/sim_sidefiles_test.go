@@ -135,8 +135,24 @@ var sideFiles060 = withFiles(sideFiles050, sideFileDecoders{
 	}],
 })
 
+// sideFiles070 is the same for release 0.7.0.
+var sideFiles070 = withFiles(sideFiles060, sideFileDecoders{
+	"membership": decodeCheckedAs[struct {
+		Cluster               string
+		CertFile              string `json:"tls_cert_file"`
+		KeyFile               string `json:"tls_key_file"`
+		CAFile                string `json:"tls_ca_file"`
+		ServerName            string `json:"tls_server_name"`
+		Detached, Unconfirmed bool
+	}],
+})
+
 // sideFilesOf has the decoders of each release, by its protocol version.
-var sideFilesOf = map[uint8]sideFileDecoders{protocol.Release050: sideFiles050, protocol.Release060: sideFiles060}
+var sideFilesOf = map[uint8]sideFileDecoders{
+	protocol.Release050: sideFiles050,
+	protocol.Release060: sideFiles060,
+	protocol.Release070: sideFiles070,
+}
 
 // sideFileDecoders has a decoder for each file name.
 type sideFileDecoders map[string]func(text []byte) error
@@ -196,6 +212,7 @@ func (g *sideFileGuard) Rename(from, to string) error {
 func TestSideFilesStayReadable(t *testing.T) {
 	testenv.NoRace(t)
 	runOperations(t, map[string]operation{
+		"0.7.0": {4, 3, func(m *simulation) { m.writeEverySideFile(protocol.Release070) }},
 		"0.6.0": {4, 3, func(m *simulation) { m.writeEverySideFile(protocol.Release060) }},
 		"0.5.0": {4, 3, func(m *simulation) { m.writeEverySideFile(protocol.Release050) }},
 	})
