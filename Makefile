@@ -18,7 +18,7 @@ PACKAGES ?=
 TAGS     ?=
 # Kubernetes' client is large, so the tests do without it.
 BUILD_TAGS = $(strip enable_kubernetes_sd $(TAGS))
-FUZZTIME ?= 30s
+FUZZTIME ?=
 DIFFTIME ?= 1h
 SIMTIME  ?= 1h
 SIM      ?= TestSimulation
@@ -158,12 +158,8 @@ test-long: go ## run the tests that `make test` leaves out, and the race detecto
 stress: go ## run the tests of PACKAGES COUNT (10) times in random order
 	$(GO) run ./cmd/runtests -short -long -count=$(COUNT) -shuffle=on -timeout=0 $(SELECTED)
 
-fuzz: go ## fuzz each target for FUZZTIME (30s)
-	@set -e; for f in $$(grep -rho --include=*_test.go '^func Fuzz[A-Za-z0-9_]*' . | awk '{print $$2}' | sort -u); do \
-		for d in $$(grep -rl --include=*_test.go "^func $$f(" . | xargs -n1 dirname | sort -u); do \
-			echo "$$d $$f"; $(GO) test -run '^$$' -fuzz "^$$f\$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 10x $$d; \
-		done; \
-	done
+fuzz: go ## fuzz each target of PACKAGES with a fixed number of inputs, or for FUZZTIME
+	@$(GO) run ./cmd/runtests -fuzz -fuzztime='$(FUZZTIME)' -timeout=0 $(PACKAGES)
 
 crash: go ## run the crash and kill tests COUNT (10) times, and once at every operation on the disk
 	$(GO) test $(INVARIANTS) -timeout 1h -count=$(COUNT) -run 'Crash|Kill|PowerLoss' $(SELECTED)
@@ -191,7 +187,7 @@ cover: go ## write coverage.out and print the total
 failover: go ## kill the process that evaluates rules every 20 s for 5 minutes
 	$(GO) test $(INVARIANTS) -count=1 -timeout 20m -run '^TestRulesOutliveProcesses$$' -v ./cmd/barograph/e2e/ -failover.kills=15 -failover.every=20s -timing
 
-upgrade: go ## upgrade releases 0.2.0 to 0.6.0 under load, one node at a time, and regroup 12 nodes
+upgrade: go ## upgrade releases 0.2.0 to 0.7.0 under load, one node at a time, and regroup 12 nodes
 	$(GO) test $(INVARIANTS) -count=1 -timeout 40m -run '^Test(RollingUpgrade|Rollback)' -v ./cmd/barograph/e2e/ -upgrade.all
 	$(GO) test $(INVARIANTS) -count=1 -timeout 40m -run '^TestUpgradeAndRegroup$$' -v ./cmd/barograph/e2e/ -upgrade.nodes=12 $(ARGS)
 
@@ -230,7 +226,7 @@ timing: go ## check the limits on real time of the end-to-end tests; needs an id
 ##@ Packaging
 
 .PHONY: release operator-test pods-test dist dist-test dist-tools dist-dashboards dist-manifests dist-licences
-release: go ## write all packages, if the sources are committed and have passed .ci/full
+release: go ## write all packages, if the sources are committed and .ci/full has nothing left to run
 	@test -z "$$(git status --porcelain)" || { git status --short; echo 'commit or remove these changes first: the packages name their commit' >&2; exit 1; }
 	@test '$(VERSION)' = "$$(cat VERSION)" || { echo 'a release takes its version from the file VERSION' >&2; exit 1; }
 	@$(GO) run ./cmd/runtests -status

@@ -23,10 +23,12 @@ const (
 	clouds
 	// dist adds the tests that need the output of `make dist` to plain.
 	dist
+	// fuzz instruments the code, and searches for inputs on which a fuzz target fails.
+	fuzz
 )
 
 func (m mode) String() string {
-	return [...]string{"plain", "invariants", "race", "kubernetes", "clouds", "dist"}[m]
+	return [...]string{"plain", "invariants", "race", "kubernetes", "clouds", "dist", "fuzz"}[m]
 }
 
 // buildFlags has the flags of the go command for each mode.

@@ -1,7 +1,7 @@
 // Runtests runs a tier of the repository's tests and reports progress. The Makefile and the scripts in .ci use it, and
 // docs/internals/testing.md describes the tiers.
 //
-//	go run ./cmd/runtests [-short] [-ci] [-long] [-checked pattern] [-count n] [-shuffle on] [-changed commit | packages]
+//	go run ./cmd/runtests [-short] [-ci] [-long] [-fuzz] [-checked pattern] [-count n] [-shuffle on] [-changed commit | packages]
 //	go run ./cmd/runtests -full | -status
 //
 // The short suite (see shortSuite) and most tests of CI (see ciTests) are built like the binary, so they reuse the packages that
@@ -12,8 +12,9 @@
 // that are not in the short suite. Among them are the tests of nested modules, which drive separate processes or compare pure
 // functions with other libraries.
 //
-// The full suite has all of these, and the tests that need a flag or a build tag (see fullTests). It keeps a record of what has
-// passed, so that it can be resumed. With -status, nothing runs, and the exit code says whether the record is complete.
+// The full suite has all of these, the tests that need a flag or a build tag (see fullTests), and a search with each fuzz target.
+// It keeps a record of what has passed, so that it can be resumed, and so that a small fix repeats only a few suites (see base).
+// With -status, nothing runs, and the exit code says whether the record is complete.
 //
 // Each suite is one go command. They share a queue, longest first, so that processors stay busy while tests wait. Packages whose
 // tests build a program run beside fewer others. Go's cache of results is not used for tests that run the go command.

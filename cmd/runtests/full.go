@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -13,44 +14,99 @@ import (
 
 // fullSelection has all tiers.
 var fullSelection = selection{
-	short: true, ci: true, long: true, resumable: true,
-	members: shortSuite, choices: slices.Concat(ciTests, fullTests),
+	short: true, ci: true, long: true, fuzz: true, resumable: true,
+	members: shortSuite, ciChoices: ciTests, choices: fullTests,
 }
 
 // staticChecks stands for `make check`. Its tests of the manual are in suites too, so it depends only on the code.
-var staticChecks = entry{name: "check"}
+var staticChecks = entry{names: []string{"check"}}
 
 // A fullRun runs whatever has yet to pass with the current sources.
 type fullRun struct {
 	record *record
 	suites []*suite
+	head   string // the commit, or "" if the repository has none
+	base   *base  // may be nil
 	out    io.Writer
 }
 
-func newFullRun(root, recordDir string, sel selection, out io.Writer) (*fullRun, error) {
-	rec, err := openRecord(root, recordDir)
+func newFullRun(rec *record, sel selection, out io.Writer) (*fullRun, error) {
+	p, err := newPlan(rec.root, sel)
 	if err != nil {
 		return nil, err
 	}
-	p, err := newPlan(root, sel)
-	if err != nil {
+	if err := checkTiers(rec.root, p.suites); err != nil {
 		return nil, err
 	}
-	if err := checkTiers(root, p.suites); err != nil {
+	f := &fullRun{record: rec, suites: p.suites, out: out}
+
+	history, err := git(rec.root, "rev-list", "--ignore-missing", "HEAD")
+	if err != nil || history == "" {
+		return f, err
+	}
+	commits := strings.Fields(history)
+	f.head = commits[0]
+	if err := rec.addCommit(f.head); err != nil {
 		return nil, err
 	}
-	return &fullRun{record: rec, suites: p.suites, out: out}, nil
+	return f, f.chooseBase(commits)
 }
 
+// chooseBase takes the commit with other code on which most suites have passed, and the newest of several. It looks no further
+// back than the first one whose passes do not count.
+func (f *fullRun) chooseBase(commits []string) error {
+	mostPassed := 0
+	for _, commit := range commits {
+		codeHash := f.record.codeOf(commit)
+		if codeHash == "" || codeHash == f.record.codeHash {
+			continue
+		}
+		passed := len(filter(f.suites, func(s *suite) bool { return f.record.hasPassed(codeHash, s.entry()) }))
+		if passed <= mostPassed {
+			continue
+		}
+
+		b, err := newBase(f.record.root, commit, codeHash)
+		if err != nil {
+			return err
+		}
+		if b.obstacle != "" {
+			f.base = cmp.Or(f.base, b) // Without a better one, the status names the obstacle.
+			return nil
+		}
+		f.base, mostPassed = b, passed
+	}
+	return nil
+}
+
+// untried returns the suites that have not passed with the current code.
+func (f *fullRun) untried() []*suite {
+	return filter(f.suites, func(s *suite) bool { return !f.record.hasPassed(f.record.codeHash, s.entry()) })
+}
+
+// pending returns those of them for which no pass of the base counts.
 func (f *fullRun) pending() []*suite {
-	return filter(f.suites, func(s *suite) bool { return !f.record.hasPassed(s.entry()) })
+	return filter(f.untried(), func(s *suite) bool {
+		return f.base == nil || f.base.isAffected(s) || !f.record.hasPassed(f.base.codeHash, s.entry())
+	})
 }
 
 // status prints how much has passed, and returns an error unless everything has.
 func (f *fullRun) status() error {
-	pending := len(f.pending())
-	fmt.Fprintf(f.out, "%d of %d suites have passed with the code %s and this manual.\n", len(f.suites)-pending, len(f.suites), f.record.codeHash)
-	if pending > 0 || !f.record.hasPassed(staticChecks) {
+	untried, pending := len(f.untried()), len(f.pending())
+	sources := "the commit " + f.head
+	if f.record.codeOf(f.head) != f.record.codeHash {
+		sources = "these uncommitted sources"
+	}
+	fmt.Fprintf(f.out, "%d of %d suites have passed with %s.\n", len(f.suites)-untried, len(f.suites), sources)
+	switch {
+	case untried > pending:
+		fmt.Fprintf(f.out, "%d more have passed with its ancestor %s, and no later change affects them.\n", untried-pending, f.base.commit)
+	case pending > 0 && f.base != nil && f.base.obstacle != "":
+		fmt.Fprintf(f.out, "The run on %s does not count, because %s.\n", f.base.commit, f.base.obstacle)
+	}
+
+	if pending > 0 || !f.record.hasPassed(f.record.codeHash, staticChecks) {
 		return errors.New("these sources have not passed the full suite; .ci/full runs what is left")
 	}
 	return nil
@@ -60,18 +116,21 @@ func (f *fullRun) run() error {
 	if f.status() == nil {
 		return nil
 	}
-	if !f.record.hasPassed(staticChecks) {
+	if !f.record.hasPassed(f.record.codeHash, staticChecks) {
 		if err := f.record.try(staticChecks, func() error { return f.make("check") }); err != nil {
 			return err
 		}
 	}
 
-	// The plain tests come first, since they are quick to find most faults. The packages come last.
-	var first, others, packaged []*suite
+	// The plain tests come first, since they are quick to find most faults. Fuzzing comes last, because the packages can't be built
+	// once it has left a failing input in the checkout.
+	var first, others, packaged, fuzzed []*suite
 	for _, s := range f.pending() {
 		switch {
 		case s.mode == dist:
 			packaged = append(packaged, s)
+		case s.mode == fuzz:
+			fuzzed = append(fuzzed, s)
 		case s.mode == plain && s.args == "":
 			first = append(first, s)
 		default:
@@ -88,6 +147,9 @@ func (f *fullRun) run() error {
 		if err := f.runStage(packaged); err != nil {
 			return err
 		}
+	}
+	if err := f.runStage(fuzzed); err != nil {
+		return err
 	}
 	return errors.Join(f.record.checkUnchanged(true), f.status())
 }
@@ -150,7 +212,7 @@ func checkTiers(root string, suites []*suite) error {
 		dir := relative(root, fullDir)
 		for _, t := range found.tests {
 			runsIt := func(s *suite) bool {
-				return s.pkg.dir == dir && slices.Contains(s.tests, t.name) && (s.args != "" || !t.needsFlag)
+				return s.mode != fuzz && s.pkg.dir == dir && slices.Contains(s.tests, t.name) && (s.args != "" || !t.needsFlag)
 			}
 			if !slices.ContainsFunc(suites, runsIt) && !slices.Contains(outsideTests[dir], t.name) {
 				errs = append(errs, fmt.Errorf("%s in %s has no tier, because it needs a flag or a build tag; list it in cmd/runtests/tiers.go", t.name, dir))

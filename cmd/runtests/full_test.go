@@ -1,6 +1,7 @@
 package main
 
 import (
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -22,13 +23,18 @@ func TestEachTestHasATier(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, checkTiers(root, p.suites))
 
-	var ofManual []string
+	var ofManual, fuzzed []string
 	for _, s := range p.suites {
+		if s.mode == fuzz {
+			fuzzed = append(fuzzed, s.pkg.dir+"."+s.tests[0])
+		}
 		if s.readsManual {
 			ofManual = append(ofManual, s.tests...)
 			t.Log("these read the manual:", s.pkg.dir, s.tests)
 		}
 	}
+	require.Contains(t, fuzzed, "storage/keys.FuzzParse")
+	require.Subset(t, fuzzed, slices.Collect(maps.Keys(slowFuzzTargets)))
 	require.Subset(t, ofManual, []string{"TestReadme", "TestTutorial", "TestBackupManual", "TestDocsOfCommands", "TestManualInImage"})
 	for _, name := range []string{"TestSimulation", "TestMonthOfOperations", "TestRollbackToPreviousRelease"} {
 		require.NotContains(t, ofManual, name)
@@ -59,7 +65,8 @@ func TestTestsWithoutATier(t *testing.T) {
 type checkout struct {
 	t               *testing.T
 	root, recordDir string
-	choices         []choice
+	toolchain       string
+	sel             selection
 }
 
 func newCheckout(t *testing.T, files map[string]string, choices ...choice) *checkout {
@@ -67,7 +74,8 @@ func newCheckout(t *testing.T, files map[string]string, choices ...choice) *chec
 	testenv.Program(t, "make")
 	files["Makefile"] = "check:\n\t@echo checking\n"
 	files[".gitignore"] = "broken\n"
-	c := &checkout{t: t, root: module(t, files), recordDir: t.TempDir(), choices: choices}
+	c := &checkout{t: t, root: module(t, files), recordDir: t.TempDir(), toolchain: "go1"}
+	c.sel = selection{long: true, resumable: true, choices: choices}
 	c.git("init")
 	return c
 }
@@ -88,7 +96,9 @@ func (c *checkout) write(name, text string) {
 }
 
 func (c *checkout) open(out *strings.Builder) *fullRun {
-	f, err := newFullRun(c.root, c.recordDir, selection{long: true, resumable: true, choices: c.choices}, out)
+	rec, err := openRecord(c.root, c.recordDir, c.toolchain)
+	require.NoError(c.t, err)
+	f, err := newFullRun(rec, c.sel, out)
 	require.NoError(c.t, err)
 	return f
 }
@@ -136,8 +146,11 @@ func TestFullRunRepeatsOnlyWhatItMust(t *testing.T) {
 
 	c.write("docs/examples/rules.yml", "groups: []")
 	out = c.passes()
-	require.Contains(t, out, "\n4 passed, 0 failed")
+	require.Contains(t, out, "\n1 passed, 0 failed")
 	require.Contains(t, out, "checking")
+
+	c.write("go.mod", "module m // edited\n")
+	require.Contains(t, c.passes(), "\n4 passed, 0 failed")
 }
 
 func TestFullRunRecordsNoDoubtfulPass(t *testing.T) {
@@ -173,6 +186,26 @@ func TestFailedSeedIsRepeated(t *testing.T) {
 
 	c.write("a/later.txt", "")
 	require.NotEqual(t, failed, seedOf(c.passes()))
+}
+
+func TestFailingFuzzTargetStopsNoOther(t *testing.T) {
+	testenv.Slow(t)
+	c := newCheckout(t, map[string]string{"a/norace_test.go": `
+		func FuzzBad(f *testing.F) { f.Add(uint8(0)); f.Fuzz(func(t *testing.T, n uint8) { if n != 0 { t.Fail() } }) }
+		func FuzzGood(f *testing.F) { f.Add(uint8(0)); f.Fuzz(func(*testing.T, uint8) {}) }`,
+	})
+	c.sel.fuzz = true
+	c.sel.fuzzTime = "200x"
+	c.commit()
+
+	out := c.fails()
+	require.Contains(t, out, "Failing input written to testdata/fuzz/FuzzBad/")
+	require.NotContains(t, out, "has changed during the run")
+	require.Equal(t, []string{"FuzzBad"}, c.pendingTests())
+
+	c.write("a/norace_test.go", goFile(`func FuzzBad(f *testing.F) { f.Fuzz(func(*testing.T, uint8) {}) }`))
+	c.commit()
+	c.passes()
 }
 
 func TestChangedPackages(t *testing.T) {

@@ -25,6 +25,8 @@ func runCommand() error {
 	flag.BoolVar(&sel.short, "short", false, "run the short suite")
 	flag.BoolVar(&sel.ci, "ci", false, "run the tests that CI adds to the short suite")
 	flag.BoolVar(&sel.long, "long", false, "run the long suite")
+	flag.BoolVar(&sel.fuzz, "fuzz", false, "search with each fuzz target")
+	flag.StringVar(&sel.fuzzTime, "fuzztime", "", "a `duration`, or a count such as 1000x, for each search of -fuzz")
 	flag.Func("checked", "a `pattern` of tests that have already run without the race detector", func(text string) (err error) {
 		sel.checked, err = regexp.Compile(text)
 		return err
@@ -43,8 +45,8 @@ func runCommand() error {
 		return errors.New("-full and -status take no other arguments")
 	case *full || *status:
 		return runFull(*status)
-	case !sel.short && !sel.ci && !sel.long:
-		return errors.New("choose -short, -ci, -long, -full or -status")
+	case !sel.short && !sel.ci && !sel.long && !sel.fuzz:
+		return errors.New("choose -short, -ci, -long, -fuzz, -full or -status")
 	}
 
 	flags := []string{"-timeout=" + timeout.String()}
@@ -55,7 +57,7 @@ func runCommand() error {
 		flags = append(flags, "-shuffle="+*shuffle)
 	}
 	if sel.ci {
-		sel.choices = ciTests
+		sel.ciChoices = ciTests
 	}
 	if *changed != "" {
 		var err error
@@ -76,7 +78,7 @@ func runCommand() error {
 	if !run(p.suites, flags, os.Stdout) {
 		return errReported
 	}
-	if !sel.ci && !sel.long {
+	if sel.short && !sel.ci && !sel.long {
 		p.printOmitted(os.Stdout)
 	}
 	return nil
@@ -87,7 +89,11 @@ func runFull(onlyStatus bool) error {
 	if err != nil {
 		return err
 	}
-	f, err := newFullRun(".", filepath.Join(cache, "barograph", "full"), fullSelection, os.Stdout)
+	rec, err := openRecord(".", filepath.Join(cache, "barograph", "full"), thisToolchain)
+	if err != nil {
+		return err
+	}
+	f, err := newFullRun(rec, fullSelection, os.Stdout)
 	if err != nil {
 		return err
 	}

@@ -5,9 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io/fs"
-	"os"
-	"os/exec"
-	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -76,49 +73,4 @@ func directoriesWith(root, suffix string) ([]string, error) {
 		return nil
 	})
 	return dirs, err
-}
-
-// changedPackages returns the directories of the packages that differ from a commit, including uncommitted and new files. A file
-// belongs to the nearest directory with tests, so test data and helper packages count too.
-func changedPackages(root, commit string) ([]string, error) {
-	changed, err := gitFiles(root, "diff", "--name-only", "--no-renames", commit, "--")
-	if err != nil {
-		return nil, err
-	}
-	added, err := gitFiles(root, "ls-files", "--others", "--exclude-standard")
-	if err != nil {
-		return nil, err
-	}
-	tested, err := directoriesWith(root, "_test.go")
-	if err != nil {
-		return nil, err
-	}
-
-	var dirs []string
-	for _, file := range slices.Concat(changed, added) {
-		if file == "go.mod" { // A new version of a library may affect any package.
-			for _, dir := range tested {
-				dirs = append(dirs, relative(root, dir))
-			}
-		}
-		for dir := path.Dir(file); dir != "."; dir = path.Dir(dir) {
-			if slices.Contains(tested, filepath.Join(root, dir)) {
-				dirs = append(dirs, dir)
-				break
-			}
-		}
-	}
-	slices.Sort(dirs)
-	return slices.Compact(dirs), nil
-}
-
-// gitFiles returns the paths that a Git command lists.
-func gitFiles(root, verb string, args ...string) ([]string, error) {
-	cmd := exec.Command("git", append([]string{"-C", root, verb, "-z"}, args...)...)
-	cmd.Stderr = os.Stderr
-	out, err := cmd.Output()
-	if err != nil {
-		return nil, fmt.Errorf("git %s: %w", verb, err)
-	}
-	return strings.FieldsFunc(string(out), func(r rune) bool { return r == 0 }), nil
 }

@@ -21,6 +21,8 @@ type suite struct {
 	weight int    // an estimate of the duration: bytes of test code in the package, plus slowWeight for each slow test
 	// readsManual is set if the result depends on the manual. Only the full suite keeps such tests apart.
 	readsManual bool
+	// inCI is set if .ci/run has these tests too.
+	inCI bool
 }
 
 // flags returns the flags of the tests.
@@ -55,8 +57,11 @@ var separateTests = []string{"TestMonthOfOperations"}
 type selection struct {
 	// short selects the short suite, and long the rest. ci selects the quick tests of ciFolders among the rest.
 	short, ci, long bool
-	// choices are further tests.
-	choices []choice
+	// ciChoices are the further tests of CI, and choices any others.
+	ciChoices, choices []choice
+	// fuzz selects a search with each fuzz target. It ends after fuzzTime, or by default after the target's number of inputs.
+	fuzz     bool
+	fuzzTime string
 	// resumable makes suites small, and separates the tests of the manual.
 	resumable bool
 	// patterns are packages. Without them all packages are covered, including those of nested modules.
@@ -88,8 +93,8 @@ type testRun struct {
 // newPlan assigns the selected tests in the repository in root to their suites.
 func newPlan(root string, sel selection) (*plan, error) {
 	p := &plan{sel: sel, covered: map[testRun]bool{}, omitted: map[string]int{}}
-	for _, c := range sel.choices {
-		if err := p.addChoice(root, c); err != nil {
+	for i, c := range slices.Concat(sel.ciChoices, sel.choices) {
+		if err := p.addChoice(root, c, i < len(sel.ciChoices)); err != nil {
 			return nil, err
 		}
 	}
@@ -139,20 +144,32 @@ func (p *plan) addModule(root, module string, patterns []string) error {
 			p.omitted[pkg.dir] = len(rest)
 		}
 		if p.sel.short {
-			p.add(suite{pkg: pkg, mode: plain}, short)
+			p.add(suite{pkg: pkg, mode: plain, inCI: true}, short)
 		}
 		// Nested modules have many libraries of their own to compile.
 		if p.sel.ci && module == root && ciFolders.MatchString(pkg.dir) {
-			p.add(suite{pkg: pkg, mode: plain}, filter(rest, test.isQuick))
+			p.add(suite{pkg: pkg, mode: plain, inCI: true}, filter(rest, test.isQuick))
 		}
 		if p.sel.long {
 			p.add(suite{pkg: pkg, mode: invariants}, rest)
+		}
+		if p.sel.fuzz {
+			p.addFuzzTargets(pkg)
 		}
 	}
 	return nil
 }
 
-func (p *plan) addChoice(root string, c choice) error {
+// addFuzzTargets gives each target a suite, because the go command fuzzes only one, and stops at its first failure.
+func (p *plan) addFuzzTargets(pkg *testPackage) {
+	for _, target := range filter(pkg.tests, test.isFuzzTarget) {
+		inputs := cmp.Or(slowFuzzTargets[pkg.dir+"."+target.name], fuzzInputs)
+		limit := cmp.Or(p.sel.fuzzTime, fmt.Sprint(inputs, "x"))
+		p.add(suite{pkg: pkg, mode: fuzz, args: fmt.Sprintf("-fuzz=^%s$ -fuzztime=%s", target.name, limit)}, []test{target})
+	}
+}
+
+func (p *plan) addChoice(root string, c choice, inCI bool) error {
 	pkgs, err := loadPackages(root, filepath.Join(root, c.dir), c.mode, []string{"."})
 	if err != nil {
 		return err
@@ -170,7 +187,7 @@ func (p *plan) addChoice(root string, c choice) error {
 		chosen = append(chosen, filter(matches, func(t test) bool { return !slices.Contains(chosen, t) })...)
 	}
 
-	p.add(suite{pkg: pkg, mode: c.mode, pattern: c.tests, subtests: c.subtests, args: c.args}, chosen)
+	p.add(suite{pkg: pkg, mode: c.mode, pattern: c.tests, subtests: c.subtests, args: c.args, inCI: inCI}, chosen)
 	if c.replaces {
 		p.cover(pkg, invariants, chosen)
 	}

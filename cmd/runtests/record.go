@@ -17,13 +17,15 @@ import (
 
 // A record remembers which suites have passed with which sources. All checkouts of a user share its directory:
 //
-//	passed/CODE/SUITE         an empty file for a suite that has passed with that code and version of Go
-//	passed/CODE/SUITE-MANUAL  the same for one that reads the manual
-//	seeds/SUITE               the fresh seed of a suite that has yet to pass with it, whatever the code
+//	passed/CODE/TEST         an empty file for a test that has passed with that code and version of Go
+//	passed/CODE/TEST-MANUAL  the same for one that reads the manual
+//	commits/GO/COMMIT        the CODE of a commit with a version of Go
+//	seeds/SUITE              the fresh seed of a suite that has yet to pass with it, whatever the code
 //
-// The capitals stand for hashes. Passes are recorded for suites, not for tests, because TestMain looks for leaks at the end.
+// The capitals stand for hashes. Tests pass only with their whole suite, because TestMain looks for leaks at the end. They are still
+// recorded one by one, since a new test changes how the later ones are divided into suites.
 type record struct {
-	root, dir string
+	root, dir, toolchain string
 	// code and manual are as of the start of the run.
 	code, manual fileHashes
 	// codeHash and manualHash sum them up.
@@ -33,14 +35,17 @@ type record struct {
 // fileHashes has the hashes of files by their paths.
 type fileHashes map[string]string
 
-func openRecord(root, dir string) (*record, error) {
+// thisToolchain identifies the version of Go and the platform.
+var thisToolchain = hash(runtime.Version(), runtime.GOOS, runtime.GOARCH)
+
+func openRecord(root, dir, toolchain string) (*record, error) {
 	code, manual, err := hashSources(root)
 	if err != nil {
 		return nil, err
 	}
 	return &record{
-		root: root, dir: dir, code: code, manual: manual,
-		codeHash:   hash(code, runtime.Version(), runtime.GOOS, runtime.GOARCH),
+		root: root, dir: dir, toolchain: toolchain, code: code, manual: manual,
+		codeHash:   hash(code, toolchain),
 		manualHash: hash(manual),
 	}, nil
 }
@@ -52,9 +57,10 @@ func hash(values ...any) string {
 	return fmt.Sprintf("%.12x", digest.Sum(nil))
 }
 
-// hashSources reads all files that Git does not ignore, whether they are committed or not.
+// hashSources reads all files that Git does not ignore, whether they are committed or not. It leaves out the failing inputs that
+// fuzzing has just written, which would otherwise end the run.
 func hashSources(root string) (code, manual fileHashes, err error) {
-	files, err := gitFiles(root, "ls-files", "--cached", "--others", "--exclude-standard")
+	files, err := gitFiles(root, "ls-files", "--cached", "--others", "--exclude-standard", "--exclude=**/testdata/fuzz/")
 	if err != nil {
 		return nil, nil, err
 	}
@@ -114,25 +120,34 @@ func firstDifference(a, b fileHashes) string {
 
 // An entry identifies a suite or another step in a record.
 type entry struct {
-	name        string
+	names       []string
 	readsManual bool
 }
 
 func (s *suite) entry() entry {
-	return entry{name: hash(s.pkg.dir, s.mode, s.tests, s.subtests, s.args), readsManual: s.readsManual}
-}
-
-func (r *record) passFile(e entry) string {
-	file := filepath.Join(r.dir, "passed", r.codeHash, e.name)
-	if e.readsManual {
-		file += "-" + r.manualHash
+	e := entry{readsManual: s.readsManual}
+	for _, name := range s.tests {
+		e.names = append(e.names, hash(s.pkg.dir, s.mode, name, s.subtests, s.args))
 	}
-	return file
+	return e
 }
 
-func (r *record) hasPassed(e entry) bool {
-	_, err := os.Stat(r.passFile(e))
-	return err == nil
+func (r *record) passFiles(codeHash string, e entry) (files []string) {
+	for _, name := range e.names {
+		if e.readsManual {
+			name += "-" + r.manualHash
+		}
+		files = append(files, filepath.Join(r.dir, "passed", codeHash, name))
+	}
+	return files
+}
+
+// hasPassed reports whether an entry has passed with some code, and with the current manual if it reads that.
+func (r *record) hasPassed(codeHash string, e entry) bool {
+	return !slices.ContainsFunc(r.passFiles(codeHash, e), func(file string) bool {
+		_, err := os.Stat(file)
+		return err != nil
+	})
 }
 
 // try calls do, and records a pass if that succeeds while the sources stay the same.
@@ -146,7 +161,39 @@ func (r *record) try(e entry, do func() error) error {
 	if err := r.checkUnchanged(e.readsManual); err != nil {
 		return err
 	}
-	return writeFile(r.passFile(e), "")
+	for _, file := range r.passFiles(r.codeHash, e) {
+		if err := writeFile(file, ""); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *record) commitFile(commit string) string {
+	return filepath.Join(r.dir, "commits", r.toolchain, commit)
+}
+
+// addCommit notes that the code is that of a commit, unless it has uncommitted changes.
+func (r *record) addCommit(commit string) error {
+	changed, err := changedLines(r.root, commit)
+	if err != nil {
+		return err
+	}
+	for file := range changed {
+		if !isManual(file) {
+			return nil
+		}
+	}
+	if err := r.checkUnchanged(false); err != nil {
+		return err
+	}
+	return writeFile(r.commitFile(commit), r.codeHash)
+}
+
+// codeOf returns the hash of a commit's code, or "" if that is not recorded.
+func (r *record) codeOf(commit string) string {
+	codeHash, _ := os.ReadFile(r.commitFile(commit))
+	return string(codeHash)
 }
 
 // seedFile does not depend on the tests that a choice matches, since a fix may add one.

@@ -58,6 +58,10 @@ func goTest(r *report, s *suite, flags []string) error {
 	if s.pkg.runsGo {
 		args = append(args, "-count=1") // A later -count overrides it.
 	}
+	if s.mode == fuzz {
+		// Other suites use the other processors. The time for minimizing would count against the limit.
+		args = append(args, "-parallel=1", "-fuzzminimizetime=10x")
+	}
 	cmd := goCommand(s.pkg.absDir, s.mode, "test", slices.Concat(args, flags, s.flags())...)
 	events, err := cmd.StdoutPipe()
 	if err != nil {

@@ -10,12 +10,14 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 )
 
 // A test is a function that `go test` runs.
 type test struct {
 	name string
-	slow bool // It calls testenv.Slow, itself or through helpers.
+	file string // without its directory
+	slow bool   // It calls testenv.Slow, itself or through helpers.
 	// needsProgram is set if it calls testenv.Program or testenv.Missing, in the same way.
 	needsProgram bool
 	needsStalls  bool // It simulates a stalled disk, which the plain build can't.
@@ -27,6 +29,8 @@ type test struct {
 func (t test) isQuick() bool {
 	return !t.slow && !t.needsProgram && !t.needsStalls && !t.needsFlag
 }
+
+func (t test) isFuzzTarget() bool { return strings.HasPrefix(t.name, "Fuzz") }
 
 var testName = regexp.MustCompile(`^(Test|Fuzz|Example)($|\P{Ll})`)
 
@@ -60,7 +64,7 @@ func inspect(dir string, names []string) (found testFiles, err error) {
 			if !ok || fn.Recv != nil || !testName.MatchString(fn.Name.Name) || fn.Name.Name == "TestMain" {
 				continue
 			}
-			t := test{name: fn.Name.Name}
+			t := test{name: fn.Name.Name, file: name}
 			for _, stmt := range fn.Body.List {
 				if e, ok := stmt.(*ast.ExprStmt); ok {
 					t.noRace = t.noRace || calls(e.X, "NoRace")

@@ -75,6 +75,16 @@ var fullTests = []choice{
 	{dir: "querier", tests: "Test.*Differential.*|TestDownsampledProperties|TestCached|TestCachedInCluster", mode: invariants, args: "-differential.seed=SEED -differential.time=0"},
 }
 
+// fuzzInputs is the number of inputs that each fuzz target tries. With a limit on time, a busy machine would try fewer, and could
+// fail a target whose last input is cut short.
+const fuzzInputs = 20_000
+
+// slowFuzzTargets has smaller numbers for the targets that would take more than a minute.
+var slowFuzzTargets = map[string]int{}
+
+// wholeNodeDirs have the packages whose tests run whole nodes. They depend on nearly all code, and take hours.
+var wholeNodeDirs = []string{nodeDir, e2eDir}
+
 // outsideTests are in no tier on purpose, by directory. All but TestPods are benchmarks, or tools that need a user's files.
 var outsideTests = map[string][]string{
 	e2eDir: {
