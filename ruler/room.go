@@ -62,6 +62,7 @@ func (e *evaluation) fit(ctx context.Context) {
 }
 
 const (
+	// leftOut is in the errors that rules report. Other nodes and releases look for it in the ledger, so it must not be reworded.
 	leftOut = "are left out or not updated: "
 	// reserveShare is the inverse of how much of the remaining reserve the alerts of one rule may take. It shrinks with the reserve,
 	// so that not even a storm in hundreds of rules uses that up.

@@ -419,3 +419,8 @@ func TestLargePartitions(t *testing.T) {
 	require.Equal(t, count, uploaded)
 	require.GreaterOrEqual(t, objects, 6)
 }
+
+// The leader recognizes this error by its text, also when a node of another release returns it.
+func TestTextOfAnUnsharedBackupIsPinned(t *testing.T) {
+	require.EqualError(t, errNotShared, "this node does not see the leader's backup")
+}
