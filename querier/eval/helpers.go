@@ -16,8 +16,21 @@ import (
 type Helpers struct {
 	// Eager divides even the smallest selections, for tests.
 	Eager bool
+	// BeforeCheck is called whenever a run is about to check its context, so that tests can interrupt it at an exact point.
+	BeforeCheck func()
 
 	busy atomic.Int64
+}
+
+// checker returns the function with which a run checks a context. h may be nil.
+func (h *Helpers) checker(ctx context.Context) func() error {
+	if h == nil || h.BeforeCheck == nil {
+		return ctx.Err
+	}
+	return func() error {
+		h.BeforeCheck()
+		return ctx.Err()
+	}
 }
 
 // take reserves a helper, unless so many are busy.

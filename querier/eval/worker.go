@@ -56,8 +56,9 @@ func (r *run) piece(ctx context.Context, order []int32) (*piece, error) {
 	w.cursor = r.newCursor()
 	defer w.cursor.close(w.result)
 
+	cancelled := r.params.Helpers.checker(ctx) // It also reports that another worker has failed.
 	for i, number := range order {
-		if err := ctx.Err(); err != nil {
+		if err := cancelled(); err != nil {
 			return nil, err
 		}
 		if s := &r.list[number]; !s.duplicate {
