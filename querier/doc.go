@@ -56,6 +56,12 @@
 //
 // If a limit is exceeded, the error is a LimitError, with the limit and its configuration key.
 //
+// # Interruptions
+//
+// An evaluation whose context has ended fails, even if it has produced a result: in package eval for each operator, in query.exec for
+// a query or one of its slices, and in package wire for a partial result. So only complete results are merged, joined or cached. A query
+// that has outlasted the slot for small queries then starts again (execution.go).
+//
 // # Users
 //
 // The user of a request is in its context (package scope). A scope's matchers are added where series are read, and never to

@@ -78,6 +78,10 @@ func (q *query) exec(ctx context.Context, own *job) *promql.Result {
 		defer e.watch.enter(q.source.account, own.stop)()
 	}
 	res := q.evaluate(ctx)
+	if res.Err == nil && ctx.Err() != nil {
+		// Whatever has noticed the interruption may have stopped early. Neither a client nor the cache may get that result.
+		res = &promql.Result{Err: ctx.Err()}
+	}
 	res.Err = e.explain(because(ctx, res.Err))
 	return res
 }

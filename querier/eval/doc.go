@@ -30,6 +30,8 @@
 //
 // A value is a float or a native histogram. Mappings, joins with floats, set operations, sums and the functions of histograms take both.
 //
+// A run whose context has ended always fails (run.work). An operator therefore need not report that it has stopped early.
+//
 // # Computing on several nodes
 //
 // If each value depends on a single series until it is aggregated (see divide.go), several nodes can compute an

@@ -18,7 +18,7 @@ func quantileOverTime(numbers []float64) kernel {
 	}
 }
 
-// slide calls do with the sorted values of each window. Empty windows are Absent in out.
+// slide calls do with the sorted values of each window. Empty windows are Absent in out, and so are slow ones after an interruption.
 func (w *work) slide(do func(step int, sorted []float64), out []float64) {
 	const slowWindow = 100 // samples
 	sorted := w.sorted[:0]

@@ -184,8 +184,17 @@ func (r *run) workers() int {
 	return max(1, min(r.params.Workers, len(r.list)/seriesPerWorker, values/valuesPerWorker))
 }
 
-// work splits the series between workers.
+// work evaluates all series. An operator may give up without an error once the run is interrupted, so the results of an interrupted
+// run are discarded here, whether they were meant for this node or for another.
 func (r *run) work(ctx context.Context) error {
+	if err := r.evaluatePieces(ctx); err != nil {
+		return err
+	}
+	return r.interrupted()
+}
+
+// evaluatePieces splits the series between workers.
+func (r *run) evaluatePieces(ctx context.Context) error {
 	bounds := r.split(r.workers())
 	r.pieces = make([]*piece, len(bounds)-1)
 	if r.expr.op == 0 {

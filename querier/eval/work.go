@@ -30,7 +30,7 @@ type work struct {
 	sorted    []float64
 	abscissas []float64
 	sums      []float64
-	// interrupted lets a slow function give up in the middle of a series. The worker then reports its error.
+	// interrupted lets a slow function give up in the middle of a series. The run then fails: see run.work.
 	interrupted func() error
 }
 

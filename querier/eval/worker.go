@@ -42,9 +42,6 @@ type done struct {
 func (r *run) piece(ctx context.Context, order []int32) (*piece, error) {
 	w := worker{run: r, result: &piece{}, scaled: histogramColumn{take: r.params.Take}}
 	if len(order) == 0 {
-		if err := w.interrupted(); err != nil {
-			return nil, err
-		}
 		return w.result, nil
 	}
 	if r.params.PerStep {

@@ -328,7 +328,7 @@ func (c *call) compute(ctx context.Context, expr *eval.Expr, params eval.Params)
 	defer done()
 	c.selector.Take = params.Take
 	part, err := c.node.Partial(ctx, c.selector, leaf.Request{Expr: expr, Params: params})
-	if err != nil && ctx.Err() != nil {
+	if ctx.Err() != nil { // The node that asks can't know that this node's own timeout has cut the result short.
 		return nil, context.Cause(ctx)
 	}
 	return part, err
