@@ -37,7 +37,8 @@ var ciTests = []choice{
 	{dir: nodeDir, tests: "TestTwoSites|TestActiveSites", args: "-sim.seed=3"},
 
 	{dir: "storage", tests: "TestPowerLossAtEverySync|TestCrashAtEveryStep"},
-	{dir: "querier", tests: "TestNativeDifferential|TestSlicedDifferential|TestDownsampledProperties"},
+	{dir: "querier", tests: "TestNativeDifferential|TestSlicedDifferential|TestDownsampledProperties|TestInterruptedWithinSeries"},
+	{dir: "querier", tests: "TestInterruptedOperations", subtests: "(one_node|three_nodes)"},
 
 	{dir: e2eDir, tests: "TestFixturesOfReleases|TestReleasedData|TestReleasedCluster|TestKillUnderLoad"},
 	{dir: e2eDir, tests: "TestRollbackToPreviousRelease|TestQueriesAcrossReleases", subtests: "0.7.0"},
@@ -71,6 +72,7 @@ var fullTests = []choice{
 	{dir: nodeDir, tests: "TestSimulatedCopy", mode: invariants, args: "-sim.copy=SEED"},
 	{dir: nodeDir, tests: "TestMonthOfOperations", mode: invariants, args: "-month.fresh=2 -sim.first=SEED"},
 	{dir: "ingest/feed/backup", tests: "TestBadDays", mode: invariants, args: "-baddays.seed=SEED"},
+	{dir: "querier", tests: "TestInterruptedOperations|TestInterruptedWithinSeries", mode: invariants, args: "-interrupt.seed=SEED"},
 	// Without a time, each test compares a fixed number of data sets, so that a repeated run reaches the one that has failed.
 	{dir: "querier", tests: "Test.*Differential.*|TestDownsampledProperties|TestCached|TestCachedInCluster", mode: invariants, args: "-differential.seed=SEED -differential.time=0"},
 }
