@@ -129,24 +129,29 @@ func (r *region) requireFormatsOf06(now time.Time) {
 		require.FileExists(r.t, filepath.Join(dir, name))
 	}
 
-	inspect := func(args ...string) string {
-		out, err := exec.Command("go", append([]string{"run", "../../barotool", "dump", dir}, args...)...).CombinedOutput()
-		require.NoError(r.t, err, "%s", out)
-		return string(out)
-	}
-	parts := inspect()
+	parts := r.dump(dir)
 
 	// No sample is from the first of the month, so only a merged part has that date in its name.
 	merged, single := histogramRuns(now)
 	month, date := merged.Format("2006-01")+"-01", single.Format(time.DateOnly)
+	if single.Month() != now.UTC().Month() && !strings.Contains(parts, "part 5m/"+date) { // Early in a month, that run is merged too.
+		date = single.Format("2006-01") + "-01"
+	}
 	for _, prefix := range []string{"5m/" + month, "1d/" + month, "5m/" + date, "1d/" + date} {
 		name := regexp.MustCompile(`(?m)^part (` + prefix + `\S*):`).FindStringSubmatch(parts)
 		require.NotNil(r.t, name, "there is no part %s:\n%s", prefix, parts)
-		part := inspect("--part="+name[1], "--series="+fixtureHistogram)
+		part := r.dump(dir, "--part="+name[1], "--series="+fixtureHistogram)
 		require.Contains(r.t, part, "summary: 1 rows")
 		require.Contains(r.t, part, "thinned, ")
 		require.NotContains(r.t, part, "packed, ")
 	}
+}
+
+// dump returns what barotool prints for a path.
+func (r *region) dump(path string, args ...string) string {
+	out, err := exec.Command("go", append([]string{"run", "../../barotool", "dump", path}, args...)...).CombinedOutput()
+	require.NoError(r.t, err, "%s", out)
+	return string(out)
 }
 
 // checkRecordsOf06 checks that the nodes have understood their side files, for most of which they would only log a warning.

@@ -25,7 +25,7 @@ var writeFixtures = flag.Bool("fixtures.write", false, "build the releases whose
 
 // A fixture has the data directories of three nodes that were killed, of which the third has missed the last writes, or that of a
 // standalone node. From release 0.3.0 on, they also have downsampled days, pushed groups and a destination of remote write, and
-// come with their backup. fixtures04_test.go to fixtures06_test.go have what later releases add.
+// come with their backup. fixtures04_test.go to fixtures07_test.go have what later releases add.
 type fixture struct {
 	// Answers has the release's responses to requests for samples, by path.
 	Answers map[string]json.RawMessage
@@ -92,6 +92,8 @@ func TestFixturesOfReleases(t *testing.T) {
 		{release: release05, standalone: true},
 		{release: release06},
 		{release: release06, standalone: true},
+		{release: release07},
+		{release: release07, standalone: true},
 	}
 	for _, source := range sources {
 		if _, err := os.Stat(source.name().fixture()); err != nil && *writeFixtures {
@@ -119,9 +121,13 @@ func TestFixturesOfReleases(t *testing.T) {
 			restore := func() {
 				target := planRegion(t, 1, fixtureRetention)
 				target.enableFeaturesOf(rel)
+				target.configure("barograph: {push: {interval: 1s}}")
 				target.start()
 				mustRun(t, backup, "restore", "--from="+backup.URL, "--url=http://"+target.nodes[0].web)
 				f.check(target)
+				if rel.since(release07) {
+					target.requireRepeatedGroups()
+				}
 				target.killAll()
 			}
 			restore()
@@ -146,6 +152,9 @@ func TestFixturesOfReleases(t *testing.T) {
 			}
 			require.Regexp(t, `"state":"(sending|failing)"`, ask(t, r.nodes[0].web, "/api/v1/status/remote_write"), "it is enabled, but unreachable")
 			r.allReturn(map[string]int{"sum(batch_rows and timestamp(batch_rows) > time() - 60)": 7})
+			if rel.since(release07) {
+				r.requireRepeatedGroups()
+			}
 			r.backUp(backup) // It continues the release's backup.
 			r.killAll()
 			restore()
@@ -276,12 +285,18 @@ func (s fixtureSource) write(t *testing.T) {
 		f.Answers[path] = dataOf(t, r.nodes[0].web, path)
 		require.Contains(t, string(f.Answers[path]), `"instance"`, expr)
 	}
+	if rel.since(release07) {
+		f.addPushedGroups(r)
+	}
 	if rel != release01 {
 		r.backUp(backup)
 	}
 	r.killAll()
 	if rel.since(release06) {
 		r.requireFormatsOf06(begin)
+	}
+	if rel.since(release07) {
+		r.requireFormatsOf07()
 	}
 
 	text, err := json.Marshal(f)
