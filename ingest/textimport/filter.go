@@ -83,8 +83,11 @@ func (f *Filter) Run(rest io.Writer, take func(series.Labels, series.Sample) err
 			if err != nil {
 				return err
 			}
-			if taken {
+			switch {
+			case taken:
 				line = []byte(placeholder + "\n")
+			case string(f.trim(line)) == placeholder: // An empty comment must not pass for a sample.
+				line = []byte("##\n")
 			}
 		}
 		continued = tooLong

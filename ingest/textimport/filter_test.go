@@ -56,6 +56,9 @@ var filtered = []struct {
 	{"a 1 1600000000000\na{b=\"1\",b=\"2\"} 1 1600000000000\na{ 1 1600000000000\na x 1600000000000\na 2 1600000000001", false, 2},
 	{"a 1 1600000000\na 2 1600000001 # {id=\"x\"} 1\n\n# EOF\na 3 1600000002\n", true, 1},
 	{"a 1 1600000000000\nlong{l=\"" + strings.Repeat("x", pieceBytes-len(`long{l="`)) + "a 1 1600000000000\nb 1 1600000000000\n", false, 2},
+	{"a 1 1600000000000\nfrom1970 1 1600000000\n", false, 1},
+	{"#\nin_seconds 1 1600000000\na 1 1600000000000\n", false, 1},
+	{"#\nuntimed 1", false, 0},
 }
 
 func TestFilterChangesNeitherSamplesNorErrors(t *testing.T) {

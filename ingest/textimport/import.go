@@ -210,7 +210,11 @@ func (im *importer) one(line []byte) error {
 	}
 	line = bytes.TrimSuffix(line, []byte{'\r'})
 	if im.placeholders && string(line) == placeholder {
+		// It stands for a sample with a timestamp in the right unit.
 		im.anyTimed = true
+		if im.units == unitsUnknown {
+			im.units = unitsMillis
+		}
 		return nil
 	}
 	if !im.openMetrics {
