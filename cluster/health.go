@@ -125,7 +125,7 @@ func (v *NodeHealth) append(b []byte) []byte {
 	b = fields.AppendText(append(b, healthVersion), v.Web)
 	for _, n := range []int64{
 		v.Disk.Free, v.Disk.Total, v.Memory.Used, v.Memory.Limit, seconds(v.MoveTime),
-		int64(v.Repair.Gaps), int64(v.Repair.Days * 100), v.Repair.SecondsLeft, int64(len(v.Hints)),
+		int64(v.Repair.Gaps), int64(math.Round(v.Repair.Days * 100)), v.Repair.SecondsLeft, int64(len(v.Hints)),
 	} {
 		b = binary.AppendUvarint(b, uint64(max(n, 0)))
 	}
