@@ -429,11 +429,10 @@ func FuzzDecode1(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
 		d := newDecoder()
-		err := d.decode(v1, body)
-		readAll(d)
-		if err != nil {
+		if d.decode(v1, body) != nil {
 			return
 		}
+		readAll(d)
 		var q prompb.WriteRequest
 		if q.Unmarshal(body) != nil {
 			return // It checks labels, which are only decoded here when they are needed.
@@ -462,11 +461,10 @@ func FuzzDecode2(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
 		d := newDecoder()
-		err := d.decode(v2, body)
-		readAll(d)
-		if err != nil {
+		if d.decode(v2, body) != nil {
 			return
 		}
+		readAll(d)
 		var q writev2.Request
 		if q.Unmarshal(body) != nil {
 			return

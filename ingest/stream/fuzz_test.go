@@ -67,7 +67,9 @@ func FuzzReceiver(f *testing.F) {
 			}
 		}
 		<-ended
-		require.Empty(t, r.opts.Beats.Received())
+		for _, status := range r.opts.Beats.Received() {
+			require.True(t, status.Goodbye, "only a goodbye outlasts its stream")
+		}
 	})
 }
 

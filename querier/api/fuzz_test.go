@@ -81,7 +81,12 @@ func FuzzParameters(f *testing.F) {
 	f.Fuzz(func(t *testing.T, form, accept string) {
 		r := httptest.NewRequest(http.MethodPost, "/", strings.NewReader(form))
 		r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-		req, err := newRequest(httptest.NewRecorder(), r, 1<<10)
+		const maxBytes = 1 << 10
+		req, err := newRequest(httptest.NewRecorder(), r, maxBytes)
+		if len(form) > maxBytes {
+			require.Equal(t, tooLarge, classify(err))
+			return
+		}
 		if err != nil {
 			require.Equal(t, badData, classify(err))
 			return

@@ -31,7 +31,7 @@ type world struct {
 }
 
 func (w *world) compute(steps Steps) Computed {
-	c := Computed{Steps: steps, Notes: annotations.New().Add(fmt.Errorf("of %d", steps.First/100))}
+	c := Computed{Steps: steps, Matrix: promql.Matrix{}, Notes: annotations.New().Add(fmt.Errorf("of %d", steps.First/100))}
 	for i := range w.series {
 		s := promql.Series{Metric: labels.FromStrings("i", fmt.Sprintf("%03d", i))}
 		for n := steps.First; n <= steps.Last; n++ {

@@ -218,6 +218,10 @@ func FuzzParse(f *testing.F) {
 		switch k.Section {
 		case Header:
 			require.Equal(t, key, AppendHeader(nil, k.Part))
+		case Summary:
+			require.Equal(t, key, AppendSummary(nil, k.Part))
+		case Names:
+			require.Equal(t, key, AppendName(nil, k.Part, string(k.Name)))
 		case Postings:
 			require.Equal(t, key, AppendPosting(nil, k.Part, k.Name, k.Value))
 		default:
