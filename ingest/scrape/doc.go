@@ -12,6 +12,8 @@
 // scrape_*, however late the scrape began; only exposed timestamps are kept. If a scrape takes longer than the interval, the
 // next one starts immediately, and missed times are skipped.
 //
+// If a target exposes up or another series of the report itself, its sample takes the place of the report's, as in Prometheus.
+//
 // Targets with the same labels write to the same series, so each of them is shifted by a hash of its URL. An exposed timestamp
 // is dropped if the target has exposed a newer one for that series.
 //

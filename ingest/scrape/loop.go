@@ -108,6 +108,7 @@ func (s *Scraper) gather(ctx context.Context, v visit, reader *exposition.Reader
 	took, c := time.Since(begun), v.plan.target.Config
 	st := &Status{Health: Up, LastScrape: v.at, LastDuration: took, LastSamples: o.exposed}
 	up := 1.0
+	var exposed exposedReport
 	if o.err != nil {
 		st.Health, st.LastError, up = Down, o.err.Error(), 0
 		s.failed(v, o.err)
@@ -116,6 +117,7 @@ func (s *Scraper) gather(ctx context.Context, v visit, reader *exposition.Reader
 		v.overLimits.update(o.samples, s.opts.LabelLimits())
 		st.LastError = v.overLimits.message
 		s.dropOutOfOrder(v, o.samples)
+		exposed = v.reporter.findExposed(o.samples, v.at.UnixMilli())
 	}
 	values := report{
 		up, took.Seconds(), float64(o.exposed), float64(o.kept), float64(o.added),
@@ -136,7 +138,7 @@ func (s *Scraper) gather(ctx context.Context, v visit, reader *exposition.Reader
 			}
 			v.described = v.at
 		}
-		v.reporter.add(&b.Batch, v.at.UnixMilli(), &values, n)
+		v.reporter.add(&b.Batch, v.at.UnixMilli(), &values, n, exposed)
 	})
 
 	v.status.Store(st)
