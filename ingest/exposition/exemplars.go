@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"math"
 	"slices"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/prometheus/prometheus/model/exemplar"
@@ -104,6 +105,31 @@ func (r *Reader) addExemplars(s *Series, t int64, native bool, next func(*exempl
 		r.size.now += exemplarBytes + len(own) // The next sample checks the limit.
 		x.last[s] = lastExemplars{hash, value, e.Ts}
 		r.out.Exemplars = append(r.out.Exemplars, Exemplar{Series: s, Time: e.Ts, Value: e.Value, Labels: own})
+	}
+}
+
+var escapes = strings.NewReplacer(`\"`, `"`, `\\`, `\`, `\n`, "\n")
+
+// unescape decodes a quoted name or value of OpenMetrics.
+func unescape(s string) string {
+	if !strings.Contains(s, `\`) {
+		return s
+	}
+	return escapes.Replace(s)
+}
+
+// unescaping corrects the exemplars of Prometheus' parser for OpenMetrics 1, which returns their labels as they were written up
+// to version 3.16. Later versions unescape them, so this must go when the module is updated.
+func (x *exemplars) unescaping(next func(*exemplar.Exemplar) bool) func(*exemplar.Exemplar) bool {
+	return func(e *exemplar.Exemplar) bool {
+		if !next(e) {
+			return false
+		}
+		x.builder.Reset()
+		e.Labels.Range(func(l labels.Label) { x.builder.Add(unescape(l.Name), unescape(l.Value)) })
+		x.builder.Sort()
+		e.Labels = x.builder.Labels()
+		return true
 	}
 }
 

@@ -1,7 +1,6 @@
 package exposition
 
 import (
-	"cmp"
 	"mime"
 	"strings"
 
@@ -31,22 +30,34 @@ func (f *formats) of(contentType string, rules *Rules) format {
 	return f.format
 }
 
+// formatOf returns the format in which texts of a content type are compared under the rules.
 func formatOf(contentType string, rules *Rules) format {
 	p := &rules.Parser
-	if p.EnableTypeAndUnitLabels || p.ConvertClassicHistogramsToNHCB {
+	f := syntaxOf(contentType, p)
+	if p.EnableTypeAndUnitLabels || p.ConvertClassicHistogramsToNHCB || f == openMetrics && p.OpenMetricsSkipSTSeries {
 		return other
 	}
+	return f
+}
+
+// syntaxOf returns the format that Prometheus' parsers choose for a content type.
+func syntaxOf(contentType string, p *textparse.ParserOptions) format {
 	media, params, err := mime.ParseMediaType(contentType)
 	known := err == nil && (media == "text/plain" || media == "application/openmetrics-text" || media == "application/vnd.google.protobuf")
-	if !known || media == "application/openmetrics-text" && params["version"] == "2.0.0" && !p.EnableOpenMetrics2 {
-		media = cmp.Or(fallback(p), contentType)
-	}
+	isOpenMetrics2 := known && media == "application/openmetrics-text" && params["version"] == "2.0.0"
 	switch {
-	case media == "text/plain":
+	case isOpenMetrics2 && p.EnableOpenMetrics2:
+		return other
+	case isOpenMetrics2 || !known:
+		media = fallback(p)
+	}
+
+	switch media {
+	case "text/plain":
 		return promText
-	case media == "application/openmetrics-text" && params["version"] != "2.0.0" && !p.OpenMetricsSkipSTSeries:
+	case "application/openmetrics-text":
 		return openMetrics
-	case media == "application/vnd.google.protobuf":
+	case "application/vnd.google.protobuf":
 		return protoFormat
 	}
 	return other

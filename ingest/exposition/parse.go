@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/prometheus/prometheus/model/exemplar"
 	"github.com/prometheus/prometheus/model/histogram"
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/textparse"
@@ -21,6 +22,11 @@ func (r *Reader) parse(body []byte, contentType string) error {
 	if p == nil {
 		return fmt.Errorf("%w: %w", ErrContentType, err)
 	}
+	nextExemplar := p.Exemplar
+	if syntaxOf(contentType, &opts) == openMetrics {
+		nextExemplar = r.exemplars.unescaping(p.Exemplar)
+	}
+
 	var limit error // Read the text to its end even so, to count its samples.
 	for r.size.err == nil {
 		entry, err := p.Next()
@@ -45,7 +51,7 @@ func (r *Reader) parse(body []byte, contentType string) error {
 		if entry != textparse.EntrySeries && entry != textparse.EntryHistogram {
 			continue
 		}
-		err = r.sample(p, entry == textparse.EntryHistogram)
+		err = r.sample(p, entry == textparse.EntryHistogram, nextExemplar)
 		if errors.Is(err, ErrSampleLimit) || errors.Is(err, ErrBucketLimit) {
 			if limit == nil || errors.Is(err, ErrSampleLimit) {
 				limit, r.limited = err, true
@@ -58,7 +64,7 @@ func (r *Reader) parse(body []byte, contentType string) error {
 }
 
 // sample reads the parser's current sample.
-func (r *Reader) sample(p textparse.Parser, native bool) error {
+func (r *Reader) sample(p textparse.Parser, native bool, nextExemplar func(*exemplar.Exemplar) bool) error {
 	var (
 		name []byte
 		at   *int64
@@ -106,7 +112,7 @@ func (r *Reader) sample(p textparse.Parser, native bool) error {
 	} else {
 		r.add(s, t, start, v)
 	}
-	r.addExemplars(s, t, native, p.Exemplar)
+	r.addExemplars(s, t, native, nextExemplar)
 	return nil
 }
 

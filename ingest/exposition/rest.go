@@ -100,7 +100,7 @@ func (x *exemplars) parse(b []byte, i int) (next int, ok bool) {
 		if end == 0 || !utf8.Valid(value) {
 			return 0, false
 		}
-		x.builder.Add(string(name), string(value))
+		x.builder.Add(string(name), unescape(string(value)))
 		if i = end; i < len(b) && b[i] == ',' {
 			i++
 		} else if i < len(b) && b[i] != '}' {
