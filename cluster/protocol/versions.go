@@ -64,6 +64,8 @@ const (
 
 	MorePushedGroups = Release070 // commands with a higher limit on the lists of pushed series
 
+	ZeroThresholds = Release080 // Exponential histograms of OTLP keep the width of their zero bucket.
+
 	// Recorded is the first version that is committed to Raft, and Inferred the last one that takes effect without that.
 	Recorded = Release050
 	Inferred = Recorded - 1

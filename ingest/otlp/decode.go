@@ -54,6 +54,8 @@ type decoder struct {
 	buckets    int           // maximum number in a histogram
 	mostLabels int           // maximum number for a series
 	lookback   time.Duration // of queries, for target_info
+	// keepsZeroThresholds is the result of Options.ZeroThresholds for the request.
+	keepsZeroThresholds bool
 	scratch
 	memory
 }

@@ -21,6 +21,8 @@
 // compares both with random metrics. There are four differences: metrics that can't be translated are rejected, and the
 // rest of the request is stored; a data point without a value is rejected, not stored as 0; an exemplar belongs to the bucket of
 // its value, regardless of the order; target_info does not extend back to a data point without a timestamp.
+// Two rules are those of Prometheus 3.17, which the reference does not have yet: an exponential histogram keeps its zero threshold,
+// and with keep_identifying_resource_attributes, a resource has a target_info even if it has no other attributes.
 //
 // Deltas are stored as they come, with the label series.TemporalityLabel. Nothing is added up, so a retry never counts twice.
 //

@@ -186,8 +186,9 @@ func (d *decoder) exponential(m *metric, from, to int) error {
 	var attributes place
 	var all total
 	var scale int32
+	var zeroThreshold float64
 	var positive, negative []byte // Buckets messages
-	n := &histogram.Histogram{ZeroThreshold: zeroThreshold}
+	n := &histogram.Histogram{ZeroThreshold: defaultZeroThreshold}
 	err := d.each(from, to, func(f protobuf.Field, start, end int) (err error) {
 		switch f.Num {
 		case 1:
@@ -215,6 +216,8 @@ func (d *decoder) exponential(m *metric, from, to int) error {
 			if err = f.Want(protobuf.BytesType); err == nil {
 				err = d.exemplar(f.B)
 			}
+		case 14:
+			err, zeroThreshold = f.Want(protobuf.Fixed64Type), f.Float()
 		}
 		return err
 	})
@@ -222,6 +225,15 @@ func (d *decoder) exponential(m *metric, from, to int) error {
 		return err
 	}
 	p := d.pointOf(m, h, attributes)
+
+	if zeroThreshold < 0 || math.IsNaN(zeroThreshold) || math.IsInf(zeroThreshold, 0) {
+		d.refuseHistogram(m, ingest.BadHistogram, "a zero threshold of %g", zeroThreshold)
+		return nil
+	}
+	if zeroThreshold > 0 && d.keepsZeroThresholds {
+		n.ZeroThreshold = zeroThreshold
+	}
+
 	if scale < histogram.ExponentialSchemaMin {
 		d.refuseHistogram(m, ingest.BadHistogram, "scale %d, the minimum is %d,", scale, histogram.ExponentialSchemaMin)
 		return nil

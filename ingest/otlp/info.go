@@ -79,14 +79,17 @@ func (d *decoder) surveyAttributes(r *resource) {
 	}
 }
 
-// describesTarget reports whether a resource has further attributes besides the identifying ones, and a job or an instance.
+// describesTarget reports whether a resource has attributes for the labels of target_info, and a job or an instance.
 // It returns true for invalid resources, so that the error is reported with the series.
 func (d *decoder) describesTarget(r *resource) bool {
 	if r.invalid {
 		return true
 	}
-	if !r.described || r.identified {
-		return r.described
+	if r.identified {
+		return r.described || d.settings.KeepIdentifyingResourceAttributes
+	}
+	if !r.described && !d.settings.KeepIdentifyingResourceAttributes {
+		return false
 	}
 	pairs, err := d.infoPairs(nil, r)
 	return err != nil || slices.ContainsFunc(pairs, func(p series.Pair) bool {

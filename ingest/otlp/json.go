@@ -79,6 +79,7 @@ var request = func() *message {
 		"exponentialHistogram": {10, object, points(1, 10, message{
 			"count": {4, fixed64, nil}, "sum": {5, double, nil}, "scale": {6, sint32, nil}, "zeroCount": {7, fixed64, nil},
 			"positive": {8, object, &buckets}, "negative": {9, object, &buckets}, "exemplars": {11, object, &exemplar},
+			"zeroThreshold": {14, double, nil},
 		})},
 		"summary": {11, object, points(7, 8, message{
 			"count": {4, fixed64, nil}, "sum": {5, double, nil},

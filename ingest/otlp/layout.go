@@ -9,8 +9,9 @@ import (
 	"github.com/barograph-db/barograph/ingest/protobuf"
 )
 
-// zeroThreshold is the default of Prometheus' client library: the widest zero bucket that in practice has only zeros.
-const zeroThreshold = 1e-128
+// defaultZeroThreshold is for data points without a zero threshold: a zero bucket that in practice has only zeros. With 0, as in
+// Prometheus 3.17, the series that are already stored would get a narrower zero bucket, which counts as a counter reset.
+const defaultZeroThreshold = 1e-128
 
 // layout builds the spans and deltas of a native histogram from counts, which must be added in the order of buckets.
 type layout struct {

@@ -151,6 +151,7 @@ func (s *stack) openOTLP(*scope) error {
 		Lookback:          time.Duration(s.options.Query.LookbackDelta),
 		TypeAndUnitLabels: s.cfg.Feature("type-and-unit-labels"),
 		Deltas:            s.gate(protocol.Deltas),
+		ZeroThresholds:    s.gate(protocol.ZeroThresholds),
 		Logger:            s.logger,
 		Registerer:        s.registry,
 	})

@@ -96,6 +96,9 @@ func (g generator) metrics(s otlp.Settings) pmetric.Metrics {
 	for range g.IntN(4) {
 		r := all.ResourceMetrics().AppendEmpty()
 		g.attributes(r.Resource().Attributes())
+		if s.KeepIdentifyingResourceAttributes { // Unlike us and later versions, Prometheus 3.16 needs a further one for target_info.
+			r.Resource().Attributes().PutStr("host.name", "a")
+		}
 		for range g.IntN(3) {
 			sm := r.ScopeMetrics().AppendEmpty()
 			if g.half() {
