@@ -67,6 +67,30 @@ up{job="node",instance="",zone="b"} 1 NOW
 `, "NOW", now), resp.body)
 }
 
+// The count of a histogram with custom buckets is never below their total, which it may be in the result of a rule.
+func TestFederateRoundedCount(t *testing.T) {
+	for name, c := range map[string]struct {
+		buckets []float64 // up to 1, up to 2, and above
+		count   float64
+		want    string
+	}{
+		"below the last bound's": {buckets: []float64{0.1, 0.2, 0}, count: 0.3, want: "0.30000000000000004"},
+		"below the total":        {buckets: []float64{0, 0.1, 0.2}, count: 0.3, want: "0.30000000000000004"},
+		"above the total":        {buckets: []float64{0.1, 0.2, 0}, count: 0.5, want: "0.5"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			store := &memory{}
+			store.add(t, labels.FromStrings("__name__", "wait"), series.Sample{T: time.Now().Add(-time.Second).UnixMilli(), FH: &histogram.FloatHistogram{
+				Schema: histogram.CustomBucketsSchema, CustomValues: []float64{1, 2}, Count: c.count,
+				PositiveSpans: []histogram.Span{{Length: 3}}, PositiveBuckets: c.buckets,
+			}})
+			body := serve(t, store, nil).get(t, "/federate?match[]=wait").body
+			require.Contains(t, body, `wait_bucket{instance="",le="+Inf"} `+c.want+" ")
+			require.Contains(t, body, `wait_count{instance=""} `+c.want+" ")
+		})
+	}
+}
+
 func TestFederateProtobuf(t *testing.T) {
 	store, _ := current(t)
 	s := serve(t, store, nil)

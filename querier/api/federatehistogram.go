@@ -39,11 +39,19 @@ func classicHistogram(h *histogram.FloatHistogram) *dto.Histogram {
 			counts[b.Index] = b.Count
 		}
 	}
-	out := &dto.Histogram{SampleCountFloat: proto.Float64(h.Count), SampleSum: proto.Float64(h.Sum)}
+	out := &dto.Histogram{SampleSum: proto.Float64(h.Sum)}
 	sum := 0.0
 	for i, le := range h.CustomValues {
 		sum += counts[i]
 		out.Bucket = append(out.Bucket, &dto.Bucket{UpperBound: proto.Float64(le), CumulativeCountFloat: proto.Float64(sum)})
 	}
+
+	// In the result of a rule, rounding may have left the count below the total of the buckets. The scraper derives the bucket
+	// for +Inf from the count, and rejects a histogram in which that bucket is negative.
+	count := h.Count
+	if total := sum + counts[len(h.CustomValues)]; total > count {
+		count = total
+	}
+	out.SampleCountFloat = proto.Float64(count)
 	return out
 }
