@@ -95,6 +95,7 @@ func (e *Expander) Found(ctx context.Context, memory *Memory, r *rules.Rule, at 
 			memory.ShrinkTo(before)
 			return nil, err
 		}
+		lb.Del(model.MetricTypeLabel, model.MetricUnitLabel) // They describe a metric, and may also come from the rule's labels.
 		lb.Set(labels.AlertName, r.Name)
 		out[i] = Found{Labels: lb.Labels(), Value: vector[i].F}
 	}

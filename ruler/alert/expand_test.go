@@ -188,3 +188,22 @@ func TestFailedTemplatesAreLoggedOnce(t *testing.T) {
 	require.Contains(t, log.String(), "Team")
 	require.Contains(t, log.String(), "Nope")
 }
+
+// Neither an alert nor its series have the type or the unit of a metric, even if the rule sets them.
+func TestAlertsHaveNoTypeOrUnit(t *testing.T) {
+	typed := promql.Sample{Metric: labels.FromStrings("__name__", "wait", "__type__", "gauge", "__unit__", "seconds", "job", "a")}
+	r := &rules.Rule{
+		Name: "Slow", Labels: labels.FromStrings("__type__", "counter", "__unit__", "bytes"),
+		Annotations: labels.FromStrings("unit", "{{ $labels.__unit__ }}"),
+	}
+	found, err := expander().Found(t.Context(), new(alert.Memory), r, 0, promql.Vector{typed})
+	require.NoError(t, err)
+	require.Equal(t, `{alertname="Slow", job="a"}`, found[0].Labels.String())
+	require.Equal(t, "seconds", found[0].Annotations.Get("unit"))
+
+	firing := &alert.Alert{Labels: found[0].Labels, State: alert.Firing}
+	samples := alert.Samples(r.Name, r.Labels, []*alert.Alert{firing})
+	require.Equal(t, `{__name__="ALERTS", alertname="Slow", alertstate="firing", job="a"}`, samples[0].Labels.String())
+	require.Equal(t, `{__name__="ALERTS_FOR_STATE", alertname="Slow", job="a"}`, samples[1].Labels.String())
+	require.Empty(t, firing.SeriesLabel(r.Labels, "__type__"))
+}

@@ -48,6 +48,8 @@ func (a *Alert) SeriesLabel(rule labels.Labels, name string) string {
 		return SeriesName
 	case stateLabel:
 		return a.State.String()
+	case model.MetricTypeLabel, model.MetricUnitLabel:
+		return ""
 	}
 	return cmp.Or(a.Labels.Get(name), rule.Get(name))
 }
@@ -63,5 +65,6 @@ func ForLabels(name string, rule, alert labels.Labels) labels.Labels {
 func exposes(b *labels.Builder, name string, rule, of labels.Labels) {
 	b.Reset(rule)
 	of.Range(func(l labels.Label) { b.Set(l.Name, l.Value) })
+	b.Del(model.MetricTypeLabel, model.MetricUnitLabel)
 	b.Set(labels.AlertName, name)
 }
