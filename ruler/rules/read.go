@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -46,6 +47,7 @@ func readFile(data []byte, o Options) ([]group, error) {
 			Groups []yaml.Node `yaml:"groups"`
 		}
 		_ = doc.Decode(&nodes) // It was decoded before.
+		nodes.Groups = withoutNulls(nodes.Groups)
 		for i, g := range parsed.Groups {
 			groups = append(groups, located(g, &nodes.Groups[i]))
 		}
@@ -113,7 +115,13 @@ func located(g rulefmt.RuleGroup, at *yaml.Node) group {
 		Rules []yaml.Node `yaml:"rules"`
 	}
 	_ = at.Decode(&nodes) // It was decoded before.
-	return group{RuleGroup: g, at: at, rules: nodes.Rules}
+	return group{RuleGroup: g, at: at, rules: withoutNulls(nodes.Rules)}
+}
+
+// withoutNulls removes the empty entries of a list. The library leaves them out when it decodes the list into structs, so
+// Prometheus ignores them too.
+func withoutNulls(list []yaml.Node) []yaml.Node {
+	return slices.DeleteFunc(list, func(n yaml.Node) bool { return n.ShortTag() == "!!null" })
 }
 
 // maxInvalidRules is the number of invalid rules after which the rest of a group is not checked.

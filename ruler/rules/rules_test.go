@@ -92,6 +92,18 @@ func TestTimestamps(t *testing.T) {
 	require.NotEqual(t, first%step, other.At(first)%step, "groups are spread over the interval")
 }
 
+// Empty entries are ignored, and do not shift the lines in the errors of the others.
+func TestEmptyEntries(t *testing.T) {
+	const text = "groups:\n-\n- name: a\n  rules:\n  -\n  - {record: b, expr: up}\n"
+	groups := parse(t, text, rules.Options{})
+	require.Len(t, groups, 1)
+	require.Len(t, groups[0].Rules, 1)
+	require.Equal(t, "b", groups[0].Rules[0].Name)
+
+	_, err := rules.File([]byte(strings.Replace(text, "expr: up", "expr: sum(", 1)), rules.Options{})
+	require.Regexp(t, `^6:\d+: group "a", rule 1, "b": could not parse expression`, err)
+}
+
 func TestBadFiles(t *testing.T) {
 	long := strings.Repeat("x", 100)
 	for name, c := range map[string]struct{ text, err string }{
