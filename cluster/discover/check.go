@@ -3,6 +3,7 @@ package discover
 import (
 	"errors"
 	"fmt"
+	"reflect"
 
 	"github.com/prometheus/prometheus/discovery"
 	"github.com/prometheus/prometheus/discovery/file"
@@ -11,6 +12,21 @@ import (
 	"github.com/barograph-db/barograph/storage/textfile"
 	"github.com/barograph-db/barograph/storage/yamlfile"
 )
+
+// Validate returns an error for a setting that the library accepts, but would panic on once the discovery runs.
+func Validate(c discovery.Config) error {
+	// Target files are polled at an interval of our own, and aws_sd_configs takes 0 for its default.
+	settings := reflect.Indirect(reflect.ValueOf(c))
+	if settings.Kind() != reflect.Struct || c.Name() == "file" || c.Name() == "aws" {
+		return nil
+	}
+
+	// Build tags decide which types of configurations exist, so they can't be named here.
+	if interval := settings.FieldByName("RefreshInterval"); interval.CanInt() && interval.Int() <= 0 {
+		return errors.New("refresh_interval is empty or 0; give it a duration, or remove it")
+	}
+	return nil
+}
 
 // Check checks the targets that can be found without the network: static ones and those in files. It calls check for
 // each set of groups. A running node logs such errors, and keeps the targets that it found before. If no file matches a

@@ -2,6 +2,7 @@ package discover
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"net"
 	"reflect"
@@ -79,7 +80,9 @@ func (s *starter) Run(ctx context.Context, updates chan<- []*targetgroup.Group) 
 		d, err := s.start(metrics)
 		if err == nil {
 			s.health.resolved(startError)
-			s.forward(ctx, d, updates)
+			err = s.forward(ctx, d, updates)
+		}
+		if err == nil {
 			return
 		}
 		s.health.failed(startError, err.Error())
@@ -91,26 +94,35 @@ func (s *starter) Run(ctx context.Context, updates chan<- []*targetgroup.Group) 
 	}
 }
 
-// forward runs a discovery, and notes each of its updates before it passes it on.
-func (s *starter) forward(ctx context.Context, d discovery.Discoverer, updates chan<- []*targetgroup.Group) {
+// forward runs a discovery, and notes each of its updates before it passes it on. It returns an error if the discovery panics,
+// as some do on an empty entry in a list of filters.
+func (s *starter) forward(ctx context.Context, d discovery.Discoverer, updates chan<- []*targetgroup.Group) error {
+	ctx, cancel := context.WithCancel(ctx) // It ends the goroutines that a panic leaves behind.
+	defer cancel()
 	ctx, end := kubernetes.track(ctx, s.health)
 	defer end()
 
 	found, stopped := make(chan []*targetgroup.Group), make(chan struct{})
+	var panicked error
 	go func() {
 		defer close(stopped)
+		defer func() {
+			if p := recover(); p != nil {
+				panicked = fmt.Errorf("the discovery has panicked; check its settings for empty values: %v", p)
+			}
+		}()
 		d.Run(ctx, found)
 	}()
 
 	for {
 		select {
 		case <-stopped:
-			return
+			return panicked
 		case groups, ok := <-found:
 			if !ok {
 				close(updates)
 				<-stopped
-				return
+				return nil
 			}
 			s.health.updated()
 			select {

@@ -76,6 +76,11 @@ func (c *SetConfig) validate() error {
 	if err := c.HTTPClient.Validate(); err != nil {
 		return err
 	}
+	for _, d := range c.Discovery {
+		if err := discover.Validate(d); err != nil {
+			return fmt.Errorf("%s_sd_configs: %w", d.Name(), err)
+		}
+	}
 	if err := validateRelabel("relabel_configs", c.RelabelConfigs); err != nil {
 		return err
 	}

@@ -8,6 +8,8 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/discovery"
 	"github.com/prometheus/prometheus/model/relabel"
+
+	"github.com/barograph-db/barograph/cluster/discover"
 )
 
 // Defaults are the values that jobs inherit: keys of global with the same names as in Config. The zero value means
@@ -124,6 +126,9 @@ func (c *Config) validate() (errs []keyError) {
 	check("metric_name_escaping_scheme", CheckEscaping(c.MetricNameEscapingScheme, c.MetricNameValidationScheme))
 	if err := c.HTTPClient.Validate(); err != nil {
 		errs = append(errs, keyError{"", -1, err})
+	}
+	for _, d := range c.Discovery {
+		check(d.Name()+"_sd_configs", discover.Validate(d))
 	}
 	errs = append(errs, checkRelabel("relabel_configs", c.RelabelConfigs, c.MetricNameValidationScheme)...)
 	errs = append(errs, checkRelabel("metric_relabel_configs", c.MetricRelabelConfigs, c.MetricNameValidationScheme)...)
