@@ -77,8 +77,8 @@ func load(opts *Options, sh *shared, saved *sources) (c *Config, err error) {
 	initMatchers()
 	var hidden secrets
 	defer func() {
-		if p := recover(); p != nil { // The library dereferences empty list entries.
-			err = fmt.Errorf("a list probably has an empty entry: %v", p)
+		if p := recover(); p != nil { // The library dereferences empty list entries, and an empty global.http_config.
+			err = fmt.Errorf("a list probably has an empty entry, or a key has no value: %v", p)
 		}
 		if err != nil {
 			var all []error
@@ -118,6 +118,7 @@ func load(opts *Options, sh *shared, saved *sources) (c *Config, err error) {
 	}
 	c.digest = c.sources.digest()
 
+	c.defuseEmptyValues()
 	c.compile()
 	if err := c.buildReceivers(opts, lists); err != nil {
 		return nil, err

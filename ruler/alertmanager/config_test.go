@@ -55,6 +55,29 @@ receivers:
 	require.FileExists(t, c.file.Receivers[0].SlackConfigs[0].HTTPConfig.Authorization.CredentialsFile)
 }
 
+func TestEmptyEntryInIntegration(t *testing.T) {
+	c, err := loadFiles(t, map[string]string{"alertmanager.yml": `
+route: {receiver: a}
+receivers: [{name: a, slack_configs: [{api_url: 'http://h/', fields: [null, {title: t, value: v}]}]}]
+`})
+	require.NoError(t, err)
+	require.Equal(t, []string{`receiver "a": an empty entry of fields is ignored`}, c.Warnings)
+	fields := c.file.Receivers[0].SlackConfigs[0].Fields
+	require.Len(t, fields, 1)
+	require.Equal(t, "t", fields[0].Title)
+}
+
+func TestEmptyGlobalKeys(t *testing.T) {
+	c, err := loadFiles(t, map[string]string{"alertmanager.yml": `
+global: {smtp_smarthost: 'mail:25', smtp_from: a@example.com, smtp_tls_config: null, rocketchat_api_url: null}
+route: {receiver: a}
+receivers: [{name: a, email_configs: [{to: b@example.com}], rocketchat_configs: [{token: t, token_id: i}]}]
+`})
+	require.NoError(t, err)
+	require.Equal(t, []string{`receiver "a": rocketchat_api_url is empty, so its notifications fail`}, c.Warnings)
+	require.NotNil(t, c.file.Receivers[0].EmailConfigs[0].TLSConfig)
+}
+
 func TestConfigErrors(t *testing.T) {
 	const head = "route: {receiver: a}\nreceivers:\n- name: a\n  wecom_configs: [{url: 'http://h/'}]\n"
 	for text, want := range map[string]string{
