@@ -59,13 +59,15 @@ func (c *configCheck) files(s streams, paths []string) error {
 
 // file checks a file as a node does. Like promtool it also checks the files that it names, which may still
 // change.
-func (c *configCheck) file(s streams, path string) error {
+func (c *configCheck) file(s streams, path string) (err error) {
 	switch path {
 	case "":
 		return errors.New("barograph: the name of the configuration file is empty")
 	case stdin:
 		path = "-" // File names in it are relative to the current directory.
 	}
+	defer yamlfile.Recover(path, &err)
+
 	f, err := config.CheckFile(path, *c.own, *c.features)
 	if unread := (*fs.PathError)(nil); errors.As(err, &unread) && unread.Path == path {
 		return fmt.Errorf("%s: %w", path, unread.Err) // without the flag of serve, which the error names

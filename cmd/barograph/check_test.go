@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/grafana/regexp"
+	"github.com/prometheus/prometheus/model/relabel"
 	"github.com/stretchr/testify/require"
 )
 
@@ -44,6 +46,19 @@ func TestCheckConfigWithWebConfig(t *testing.T) {
 	code, _, errOut = do("check", "config", "--web.config.file=web.yml", "users.yml")
 	require.Equal(t, 1, code)
 	require.Contains(t, errOut, "can't be combined with basic_auth_users")
+}
+
+func TestCheckConfigReportsPanic(t *testing.T) {
+	// The warnings print the regex of each rule, which panics if it lacks its anchors.
+	original := relabel.DefaultRelabelConfig.Regex
+	relabel.DefaultRelabelConfig.Regex = relabel.Regexp{Regexp: regexp.MustCompile("")}
+	t.Cleanup(func() { relabel.DefaultRelabelConfig.Regex = original })
+
+	folder(t, map[string]string{"a.yml": "receive_relabel_configs: [{target_label: a}]", "b.yml": ""})
+	code, out, errOut := do("check", "config", "a.yml", "b.yml")
+	require.Equal(t, 1, code)
+	require.Regexp(t, "^a.yml: .* has caused a panic", errOut)
+	require.Equal(t, "b.yml: the configuration is valid\n", out)
 }
 
 func TestCheckConfigWithoutDashboardFolder(t *testing.T) {

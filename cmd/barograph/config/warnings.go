@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/barograph-db/barograph/cluster/discover/kinds"
 	"github.com/barograph-db/barograph/ruler/rules"
 )
 
@@ -14,6 +15,11 @@ func (f *File) warnings() (all []string) {
 	if f.written.zeroTime {
 		all = append(all, zeroRetention("barograph.retention.time", f.Barograph.Retention.Time))
 	}
+	return append(all, f.mistakes()...)
+}
+
+// mistakes returns those warnings that do not depend on the retention in force.
+func (f *File) mistakes() (all []string) {
 	for _, c := range f.jobs {
 		if w := c.Warning(); w != "" {
 			all = append(all, fmt.Sprintf("job %q: %s", c.JobName, w))
@@ -38,33 +44,69 @@ func zeroRetention(setting string, actual Duration) string {
 }
 
 // LogWarnings logs the mistakes in a file that is being applied, and in the flags that override it.
+//
+// Deprecated: Use FindWarnings before the file is applied, and Warnings.Log afterwards.
 func (c *Flags) LogWarnings(logger *slog.Logger, f *File, inForce Retention) {
-	shown := f.WithRetention(inForce)
-	shown.written.zeroTime = f.written.zeroTime && c.Storage.Retention.Raw == 0
-	warnings := slices.Concat(shown.warnings(), unexpanded("--storage.path", c.Storage.Path), unexpanded("--web.external-url", c.Web.ExternalURL))
+	c.FindWarnings(f).Log(logger, inForce)
+}
+
+// Warnings are the probable mistakes in a file, and in the flags that override it.
+type Warnings struct {
+	// Mistakes are complete sentences.
+	Mistakes []string
+
+	// zeroRetentions are the settings of the retention that are 0. Their warnings name the retention in force.
+	zeroRetentions   []string
+	missingKinds     []kinds.Missing
+	unusedKeys       []string
+	missingRuleFiles []string
+	// These flags are given, but empty.
+	emptyConfigFlag, emptyWebConfigFlag bool
+}
+
+// FindWarnings examines a file. It changes nothing, so that a file which can't be examined can still be rejected.
+func (c *Flags) FindWarnings(f *File) *Warnings {
+	w := &Warnings{
+		Mistakes:     slices.Concat(f.mistakes(), unexpanded("--storage.path", c.Storage.Path), unexpanded("--web.external-url", c.Web.ExternalURL)),
+		missingKinds: f.missing, unusedKeys: f.Unused(),
+		missingRuleFiles:   append(rules.Missing(f.rulePatterns()), f.missingGlobalRules()...),
+		emptyConfigFlag:    c.given.configFile && c.ConfigFile == "",
+		emptyWebConfigFlag: c.given.webConfigFile && c.Web.ConfigFile == "",
+	}
+	if f.written.zeroTime && c.Storage.Retention.Raw == 0 {
+		w.zeroRetentions = append(w.zeroRetentions, "barograph.retention.time")
+	}
 	if c.given.zeroRetention {
-		warnings = append(warnings, zeroRetention("--storage.retention", inForce.Time))
+		w.zeroRetentions = append(w.zeroRetentions, "--storage.retention")
 	}
-	for _, w := range warnings {
-		logger.Warn("A setting is probably a mistake", "warning", w)
+	return w
+}
+
+// Log logs the warnings of a file that has been applied.
+func (w *Warnings) Log(logger *slog.Logger, inForce Retention) {
+	for _, setting := range w.zeroRetentions {
+		logger.Warn("A setting is probably a mistake", "warning", zeroRetention(setting, inForce.Time))
 	}
-	for _, m := range f.missing {
+	for _, mistake := range w.Mistakes {
+		logger.Warn("A setting is probably a mistake", "warning", mistake)
+	}
+	for _, m := range w.missingKinds {
 		if m.Job == "" {
 			logger.Error("This build lacks a kind of service discovery, so alerts are not sent to its Alertmanagers", "key", m.Key, "build_tag", m.Tag)
 		} else {
 			logger.Error("This build lacks a kind of service discovery, so its job is not scraped", "job", m.Job, "key", m.Key, "build_tag", m.Tag)
 		}
 	}
-	for _, key := range f.Unused() {
+	for _, key := range w.unusedKeys {
 		logger.Warn("A configuration key has no effect in this version", "key", key)
 	}
-	if c.given.configFile && c.ConfigFile == "" {
+	if w.emptyConfigFlag {
 		logger.Warn("--config.file is empty: using the defaults")
 	}
-	if c.given.webConfigFile && c.Web.ConfigFile == "" {
+	if w.emptyWebConfigFlag {
 		logger.Warn("--web.config.file is empty: serving without TLS and passwords")
 	}
-	for _, name := range append(rules.Missing(f.rulePatterns()), f.missingGlobalRules()...) {
+	for _, name := range w.missingRuleFiles {
 		logger.Warn("A rule file does not exist, so its rules are not evaluated. Create it and reload", "file", name)
 	}
 }

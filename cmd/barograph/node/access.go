@@ -95,7 +95,7 @@ func (n *Node) awaitUsers(c *scope) error {
 	c.run(func(ctx context.Context) error {
 		for backoff.Sleep(ctx, lockedInterval) {
 			n.reload.Lock()
-			f, _, err := n.loadFile()
+			f, err := n.loadFile()
 			n.reload.Unlock()
 			if err == nil && !f.LacksAccess() {
 				n.logger.Info("The configuration file has barograph.access again; starting this node again")

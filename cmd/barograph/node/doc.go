@@ -21,9 +21,9 @@
 //
 // # Reload
 //
-// A configuration is an immutable config.File behind one atomic pointer. Reload first parses and validates the whole new file.
-// Then it swaps the pointer, and updates the parts that can change while they run. A file with an error changes nothing. The log
-// names changes that need a restart.
+// A configuration is an immutable config.File behind one atomic pointer. Reload first parses and validates the whole new file, and
+// finds its warnings. Then it swaps the pointer, and updates the parts that can change while they run. A file that causes an error
+// or a panic in the first step changes nothing. The log names changes that need a restart.
 //
 // # Concurrency
 //

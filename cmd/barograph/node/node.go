@@ -143,15 +143,15 @@ func newNode(cfg Config, all registry) (*Node, error) {
 	n.cfg.disk = n.disk
 	n.retention = general.New(general.Options{FS: n.disk, Dir: cfg.Storage.Path, Cluster: cfg.Cluster.Name, Clock: clock, Logger: n.logger})
 	n.scopes = access.LoadScopes(n.disk, cfg.Storage.Path)
-	file, alerting, err := n.loadFile()
+	prepared, err := n.loadFile()
 	loadErr := err
 	if loadErr != nil && cfg.inherited != nil {
-		file = cfg.inherited
-		alerting, err = notifier.Prepare(file.Alertmanagers(), file.ExternalLabels())
+		prepared, err = n.prepare(cfg.inherited)
 	}
 	if err != nil {
 		return nil, err
 	}
+	file := prepared.File
 	n.options, n.follows = cfg.Override(file.Barograph), file.Follow() != nil
 	n.options.Retention.Retention = cfg.RetentionSettings(file).WithDefaults()
 	n.duties = site.PrimaryDuties
@@ -202,8 +202,7 @@ func newNode(cfg Config, all registry) (*Node, error) {
 	n.quitting, n.quit = context.WithCancel(context.Background())
 	n.cfg.LogFeatures(n.logger)
 	n.openAccess(file)
-	alerting()
-	n.apply(file)
+	n.apply(prepared)
 	if loadErr != nil {
 		n.reportReloadFailure(loadErr, automatic)
 	}

@@ -85,7 +85,7 @@ func (n *Node) checkRestart(force bool) error {
 	n.reload.Lock()
 	defer n.reload.Unlock()
 
-	file, _, err := n.loadFile()
+	file, err := n.loadFile()
 	if err != nil && !force { // The invalid edit may have been meant to make this a drill.
 		return fmt.Errorf("this node would ignore the changes in its files, because its configuration is invalid; correct it, or add --force: %w", err)
 	}

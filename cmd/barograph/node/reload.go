@@ -16,6 +16,7 @@ import (
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/problems"
 	"github.com/barograph-db/barograph/ruler/alertmanager"
+	"github.com/barograph-db/barograph/storage/yamlfile"
 )
 
 // Reload is the node's response to SIGHUP. It reads the configuration file, certificates and keys again, and applies them. If
@@ -88,13 +89,7 @@ func (n *Node) reloadFiles(kind reloadKind) (changed []string, err error) {
 }
 
 func (n *Node) reloadConfig(kind reloadKind) (changed []string, err error) {
-	f, alerting, err := n.loadFile()
-	if err == nil {
-		err = n.file.Load().CheckSuccessor(f, n.hadUsers)
-	}
-	if err == nil && kind != requested {
-		err = n.file.Load().CheckUnattended(f)
-	}
+	f, err := n.loadSuccessor(kind)
 
 	// Certificates expire, so their renewal must not wait until somebody corrects another file.
 	err = errors.Join(err, n.reloadTrust())
@@ -102,11 +97,10 @@ func (n *Node) reloadConfig(kind reloadKind) (changed []string, err error) {
 		n.reportReloadFailure(err, kind)
 		return nil, fmt.Errorf("reload configuration: %w", err)
 	}
-	if fixed := config.RestartRequired(n.file.Load(), f); len(fixed) > 0 {
+	if fixed := config.RestartRequired(n.file.Load(), f.File); len(fixed) > 0 {
 		n.logger.Warn("Changes of these keys need a restart", "keys", strings.Join(fixed, ", "))
 	}
 	changed = access.ChangedRights(n.file.Load().Users(), f.Users())
-	alerting()
 	n.apply(f)
 	n.logger.Info("Loaded the configuration", "file", n.cfg.ConfigFile)
 	return changed, nil
@@ -120,8 +114,10 @@ func (n *Node) reportReloadFailure(err error, kind reloadKind) {
 	}
 }
 
-// apply applies a validated file.
-func (n *Node) apply(f *config.File) {
+// apply puts a file in force. Whatever may fail has been done by prepare.
+func (n *Node) apply(p *preparedFile) {
+	f := p.File
+	p.applyAlerting()
 	n.file.Store(f)
 	n.retention.Configure(n.cfg.RetentionSettings(f))
 	_ = n.limits.Set(n.limitOptions(f)) // The limits were validated when the file was loaded.
@@ -143,10 +139,7 @@ func (n *Node) apply(f *config.File) {
 	if l := n.cfg.LogLevel; l != nil && f.Runtime.LogLevel != "" {
 		_ = l.Set(f.Runtime.LogLevel) // The level was validated when the file was loaded.
 	}
-	n.cfg.LogWarnings(n.logger, f, n.retention.InForce())
-	for _, w := range problems.MuteWarnings(f) {
-		n.logger.Warn("A setting is probably a mistake", "warning", w)
-	}
+	p.warnings.Log(n.logger, n.retention.InForce())
 	now := time.Now()
 	n.loaded.Store(&now)
 	n.monitor.SetReloadError(nil)
@@ -193,15 +186,49 @@ func (n *Node) serveQuit(w http.ResponseWriter, _ *http.Request) {
 	n.quit()
 }
 
-// loadFile reads the configuration file and the files that it names. The returned function applies its Alertmanagers.
-// Until that function or apply is called, nothing changes.
-func (n *Node) loadFile() (f *config.File, alerting func(), err error) {
-	if f, err = n.cfg.Load(n.scopes); err != nil {
-		return nil, nil, err
+// preparedFile is a valid configuration that is ready to be applied.
+type preparedFile struct {
+	*config.File
+	applyAlerting func()
+	warnings      *config.Warnings
+}
+
+// loadFile reads the configuration file and the files that it names. It changes nothing, and returns a panic as an error.
+func (n *Node) loadFile() (_ *preparedFile, err error) {
+	defer yamlfile.Recover(n.cfg.ConfigFile, &err)
+
+	f, err := n.cfg.Load(n.scopes)
+	if err != nil {
+		return nil, err
 	}
 	if err := f.CheckRetentionRules(n.retention.RuleLimit(n.cfg.RetentionSettings(f))); err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	alerting, err = n.notifier.Prepare(f.Alertmanagers(), f.ExternalLabels())
-	return f, alerting, err
+	return n.prepare(f)
+}
+
+// loadSuccessor is loadFile for a file that must be able to replace the one in force.
+func (n *Node) loadSuccessor(kind reloadKind) (f *preparedFile, err error) {
+	defer yamlfile.Recover(n.cfg.ConfigFile, &err)
+
+	f, err = n.loadFile()
+	if err == nil {
+		err = n.file.Load().CheckSuccessor(f.File, n.hadUsers)
+	}
+	if err == nil && kind != requested {
+		err = n.file.Load().CheckUnattended(f.File)
+	}
+	return f, err
+}
+
+// prepare builds the clients for a file's Alertmanagers, and finds its warnings.
+func (n *Node) prepare(f *config.File) (*preparedFile, error) {
+	warnings := n.cfg.FindWarnings(f)
+	warnings.Mistakes = append(warnings.Mistakes, problems.MuteWarnings(f)...)
+
+	applyAlerting, err := n.notifier.Prepare(f.Alertmanagers(), f.ExternalLabels())
+	if err != nil {
+		return nil, err
+	}
+	return &preparedFile{File: f, applyAlerting: applyAlerting, warnings: warnings}, nil
 }
