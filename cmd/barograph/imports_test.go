@@ -109,7 +109,7 @@ var testOnly = []string{
 	"cmd/barograph/internal/coveragetest",
 	"cluster/peers/peerstest", "cluster/simnet", "cluster/trust/trusttest", "cmd/barograph/access/oidc/oidctest", "cmd/barograph/e2e/flinktest",
 	"ingest/feed/backup/bucket/buckettest", "querier/queriertest", "querier/queriertest/nativecases",
-	"storage/storagetest", "storage/storagetest/crashfs", "storage/storagetest/testenv",
+	"storage/storagetest", "storage/storagetest/crashfs", "storage/storagetest/testenv", "storage/storagetest/variants",
 }
 
 type listedPackage struct {
