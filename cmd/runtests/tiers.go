@@ -39,6 +39,8 @@ var ciTests = []choice{
 	{dir: "storage", tests: "TestPowerLossAtEverySync|TestCrashAtEveryStep"},
 	{dir: "querier", tests: "TestNativeDifferential|TestSlicedDifferential|TestDownsampledProperties|TestInterruptedWithinSeries"},
 	{dir: "querier", tests: "TestInterruptedOperations", subtests: "(one_node|three_nodes)"},
+	{dir: "cmd/barograph/config", tests: "TestVariantsOfConfiguration"},
+	{dir: "ruler/alertmanager", tests: "TestVariantsOfRouting"},
 
 	{dir: e2eDir, tests: "TestFixturesOfReleases|TestReleasedData|TestReleasedCluster|TestKillUnderLoad"},
 	{dir: e2eDir, tests: "TestRollbackToPreviousRelease|TestQueriesAcrossReleases", subtests: "0.7.0"},
