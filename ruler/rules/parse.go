@@ -2,6 +2,7 @@ package rules
 
 import (
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/prometheus/common/model"
@@ -9,6 +10,8 @@ import (
 	"github.com/prometheus/prometheus/model/rulefmt"
 	"github.com/prometheus/prometheus/promql/parser"
 	"go.yaml.in/yaml/v3"
+
+	"github.com/barograph-db/barograph/storage/yamlfile"
 )
 
 // Options for parsing.
@@ -104,8 +107,28 @@ func Outline(namespace string, t Text, o Options) *Group {
 }
 
 func textOf(g rulefmt.RuleGroup) (Text, error) {
-	text, err := yaml.Marshal(g)
+	marshal := yaml.Marshal // Nodes compare these texts, so the usual ones must be the same in all releases.
+	if needsQuotes(g) {
+		marshal = yamlfile.MarshalQuoted
+	}
+	text, err := marshal(g)
 	return Text{Name: g.Name, YAML: string(text)}, err
+}
+
+// needsQuotes reports whether yaml.Marshal might garble a string of the group.
+func needsQuotes(g rulefmt.RuleGroup) bool {
+	inMap := func(m map[string]string) bool {
+		for name, value := range m {
+			if yamlfile.NeedsQuotes(name) || yamlfile.NeedsQuotes(value) {
+				return true
+			}
+		}
+		return false
+	}
+	inRule := func(r rulefmt.Rule) bool {
+		return slices.ContainsFunc([]string{r.Record, r.Alert, r.Expr}, yamlfile.NeedsQuotes) || inMap(r.Labels) || inMap(r.Annotations)
+	}
+	return yamlfile.NeedsQuotes(g.Name) || inMap(g.Labels) || slices.ContainsFunc(g.Rules, inRule)
 }
 
 func build(namespace string, raw rulefmt.RuleGroup, o Options) (*Group, error) {

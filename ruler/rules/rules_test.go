@@ -206,3 +206,26 @@ func FuzzFile(f *testing.F) {
 func local(patterns ...string) []rules.List {
 	return []rules.List{{Key: "rule_files", Patterns: patterns}}
 }
+
+func TestTextsThatBeginWithWhiteSpace(t *testing.T) {
+	texts, err := rules.File([]byte(`
+groups:
+- name: g
+  interval: 15s
+  rules:
+  - alert: A
+    expr: |
+
+      vector(1)
+    labels: {code: "404", none: "null"}
+    annotations: {tabbed: "\tx\ny", indented: "  x\ny"}
+`), rules.Options{})
+	require.NoError(t, err)
+
+	g, err := rules.Parse("file", texts[0], rules.Options{})
+	require.NoError(t, err)
+	require.Equal(t, 15*time.Second, g.Interval)
+	require.Equal(t, "vector(1)", g.Rules[0].Expr.String())
+	require.Equal(t, labels.FromStrings("code", "404", "none", "null"), g.Rules[0].Labels)
+	require.Equal(t, labels.FromStrings("tabbed", "\tx\ny", "indented", "  x\ny"), g.Rules[0].Annotations)
+}

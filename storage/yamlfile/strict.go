@@ -38,7 +38,7 @@ func spread(n *yaml.Node, depth int, left *int) *yaml.Node {
 	for n.Kind == yaml.AliasNode && n.Alias != nil {
 		n = n.Alias
 	}
-	c := &yaml.Node{Kind: n.Kind, Tag: n.Tag, Value: n.Value, Style: n.Style &^ yaml.FlowStyle, Line: n.Line}
+	c := &yaml.Node{Kind: n.Kind, Tag: n.Tag, Value: n.Value, Style: safeStyle(n), Line: n.Line}
 	if depth == 0 {
 		*left = -1
 	}
@@ -67,6 +67,10 @@ func merged(pairs []*yaml.Node) []*yaml.Node {
 		from := []*yaml.Node{pairs[i+1]}
 		if pairs[i+1].Kind == yaml.SequenceNode {
 			from = pairs[i+1].Content
+		}
+		if slices.ContainsFunc(from, func(f *yaml.Node) bool { return f.Kind != yaml.MappingNode }) {
+			own = append(own, pairs[i], pairs[i+1]) // The decoder rejects it.
+			continue
 		}
 		for _, f := range from {
 			others = append(others, f.Content...)
