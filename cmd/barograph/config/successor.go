@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"os"
+	"io"
 	"path/filepath"
 	"regexp"
 
@@ -114,7 +114,7 @@ func (f *File) emptied(next *File) string {
 		}
 	}
 	for _, file := range f.rules { // An empty list of groups is deliberate.
-		if info, err := os.Stat(file.Path); err == nil && info.Size() == 0 && len(file.Groups) > 0 {
+		if len(file.Groups) > 0 && hasNoKeys(file.Path) {
 			return file.Path
 		}
 	}
@@ -127,10 +127,23 @@ func (f *File) findJobFiles() map[string]bool {
 	for _, pattern := range f.ScrapeConfigFiles {
 		paths, _ := filepath.Glob(commonconfig.JoinDir(f.dir, pattern)) // Parsing the jobs reports these errors.
 		for _, path := range paths {
-			var keys map[string]any
-			text, err := textfile.Read(path, maxFileBytes)
-			files[path] = err == nil && yaml.Unmarshal(text, &keys) == nil && len(keys) == 0
+			files[path] = hasNoKeys(path)
 		}
 	}
 	return files
+}
+
+// hasNoKeys reports whether a YAML file has nothing but comments.
+func hasNoKeys(path string) bool {
+	text, err := textfile.Read(path, maxFileBytes)
+	if err != nil {
+		return false
+	}
+
+	for documents := yaml.NewDecoder(bytes.NewReader(text)); ; {
+		var keys map[string]any
+		if err := documents.Decode(&keys); err != nil || len(keys) > 0 {
+			return errors.Is(err, io.EOF)
+		}
+	}
 }

@@ -96,7 +96,9 @@ func TestUnattendedReload(t *testing.T) {
 		{"main.yml", "", "main.yml, which has become empty"},
 		{"main.yml", "rule_files: []", ""},
 		{"a.rules", "", "a.rules, which has become empty"},
+		{"a.rules", "# generated\n---\n", "a.rules, which has become empty"},
 		{"a.rules", "groups: []", ""},
+		{"a.rules", "---\n---\ngroups: []", ""},
 		{"jobs.yml", "# generated\n", "jobs.yml, which has become empty"},
 		{"jobs.yml", "scrape_configs: []", ""},
 	} {
