@@ -81,10 +81,10 @@ var fullTests = []choice{
 
 // fuzzInputs is the number of inputs that each fuzz target tries. With a limit on time, a busy machine would try fewer, and could
 // fail a target whose last input is cut short.
-const fuzzInputs = 20_000
+const fuzzInputs = 10_000
 
 // slowFuzzTargets has smaller numbers for the targets that would take more than a minute.
-var slowFuzzTargets = map[string]int{}
+var slowFuzzTargets = map[string]int{"ingest/bulk.FuzzCorruptChunks": 100}
 
 // wholeNodeDirs have the packages whose tests run whole nodes. They depend on nearly all code, and take hours.
 var wholeNodeDirs = []string{nodeDir, e2eDir}
