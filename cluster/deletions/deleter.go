@@ -22,8 +22,10 @@ type Deleter struct {
 	opts Options
 	// fetching is locked for reading while samples are fetched from other nodes or imported, and for writing during a deletion.
 	fetching  sync.RWMutex
-	published uint64   // belongs to Run
-	history   *history // nil without Options.Replay
+	published uint64 // belongs to Run
+	// starting is set if CatchUp has failed, until Run has made up for that. Nothing is copied to the node meanwhile.
+	starting bool
+	history  *history // nil without Options.Replay
 }
 
 // New returns a Deleter.
@@ -240,10 +242,12 @@ func (d *Deleter) Run(ctx context.Context) error {
 
 func (d *Deleter) carryOut(ctx context.Context, pending []Deletion, forgotten uint64) error {
 	if d.opts.Done() < forgotten {
-		if err := d.advanceTo(ctx, forgotten, false); err != nil {
+		if err := d.advanceTo(ctx, forgotten, d.starting); err != nil {
 			return err
 		}
 	}
+	d.starting = false
+
 	for _, next := range pending {
 		if next.Number <= d.opts.Done() {
 			continue
@@ -297,7 +301,8 @@ func (d *Deleter) forget(ctx context.Context, pending []Deletion, forgotten uint
 func (d *Deleter) CatchUp(ctx context.Context) {
 	if _, forgotten, _ := d.opts.State.Pending(); d.opts.Done() < forgotten {
 		if err := d.advanceTo(ctx, forgotten, true); err != nil && !errors.Is(err, context.Canceled) {
-			d.opts.Logger.Error("Could not drop data that may have been deleted while this node was down", "err", err)
+			d.starting = true
+			d.opts.Logger.Error("Could not drop data that may have been deleted while this node was down; retrying", "err", err)
 		}
 	}
 }

@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/storage/backoff"
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 // Lost records that repair has found no replica that is certain to have some samples. It returns when the other nodes have had
@@ -32,6 +34,21 @@ func (t *Tracker) Lost(ctx context.Context, lost Loss, epochAfter func(context.C
 			return nil
 		}
 	}
+}
+
+// LossesAfter returns the epoch of the latest loss that the cluster has recorded, even if it is acknowledged or has expired. It also
+// returns the shards of the losses after an epoch, or nil if one of these is acknowledged, which forgets its shards. heard is false
+// while another node may know of a later one.
+func (t *Tracker) LossesAfter(epoch uint64) (latest uint64, shards *series.ShardSet, heard bool) {
+	t.withSurvey(func(r *record, s *survey) {
+		known := s.next(*r)
+		latest = max(known.Loss.Epoch, known.Acknowledged)
+		if known.Acknowledged <= epoch {
+			shards = known.Loss.Shards.set(s.placement.Bits)
+		}
+		heard = s.hasHeardPeers()
+	})
+	return latest, shards, heard || !t.opts.Peers.AllSupport(protocol.Release050) // Earlier releases announce nothing.
 }
 
 // merged returns the record with what the other nodes have published.

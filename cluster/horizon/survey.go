@@ -68,6 +68,25 @@ func (s *survey) oldest() (t int64, exact bool) {
 	return t, exact
 }
 
+// hasHeardPeers reports whether all living peers have announced their records, and there is one unless this node is alone.
+func (s *survey) hasHeardPeers() bool {
+	others, living := 0, 0
+	for _, n := range s.placement.Nodes {
+		if n.ID == s.self {
+			continue
+		}
+		others++
+		if !s.alive(n.ID) {
+			continue
+		}
+		if s.announced[n.ID] == nil {
+			return false
+		}
+		living++
+	}
+	return living > 0 || others == 0
+}
+
 // next returns this node's record after the survey.
 func (s *survey) next(r record) record {
 	for _, a := range s.announced {

@@ -32,9 +32,11 @@ var ciFolders = regexp.MustCompile(`^(storage|cluster|ingest|querier|ruler|cmd/i
 // ciTests run for every change too. With `make check test`, they have to end within 20 minutes
 // on two cores, and within 35 if nothing is compiled yet.
 var ciTests = []choice{
-	// `make test` has simulated a cluster. These add a standby, a replica that missed a backfill, a switch of sites, and active sites.
+	// `make test` has simulated a cluster. These add a standby, a replica that missed a backfill, a switch of sites, active sites,
+	// and nodes that return with the last copy of samples.
 	{dir: nodeDir, tests: "TestSimulatedCopy|TestRestartWhileAWriterIsAway"},
 	{dir: nodeDir, tests: "TestTwoSites|TestActiveSites", args: "-sim.seed=3"},
+	{dir: nodeDir, tests: "TestReturningNodes", args: "-sim.seed=1"},
 
 	{dir: "storage", tests: "TestPowerLossAtEverySync|TestCrashAtEveryStep"},
 	{dir: "querier", tests: "TestNativeDifferential|TestSlicedDifferential|TestDownsampledProperties|TestInterruptedWithinSeries"},
@@ -42,7 +44,7 @@ var ciTests = []choice{
 	{dir: "cmd/barograph/config", tests: "TestVariantsOfConfiguration"},
 	{dir: "ruler/alertmanager", tests: "TestVariantsOfRouting"},
 
-	{dir: e2eDir, tests: "TestFixturesOfReleases|TestReleasedData|TestReleasedCluster|TestKillUnderLoad"},
+	{dir: e2eDir, tests: "TestFixturesOfReleases|TestReleasedData|TestReleasedCluster|TestKillUnderLoad|TestRescueSnapshotIsImportedByItsCommand"},
 	{dir: e2eDir, tests: "TestRollbackToPreviousRelease|TestQueriesAcrossReleases", subtests: "0.7.0"},
 
 	{dir: "storage/head", tests: quick, mode: race},
@@ -69,7 +71,7 @@ var fullTests = []choice{
 	{dir: distDir, tests: "Test.*", mode: dist, args: "-barograph=../../bin/barograph", replaces: true},
 
 	{dir: nodeDir, tests: "TestSimulation|TestFaultsInTwoZones|TestTargetsUnderFaults|TestPushesUnderFaults", mode: invariants, args: "-sim.first=SEED"},
-	{dir: nodeDir, tests: "TestLargeCluster|TestRemovedSeries|TestPager|TestBrokenLinks", mode: invariants, args: "-sim.first=SEED"},
+	{dir: nodeDir, tests: "TestLargeCluster|TestRemovedSeries|TestPager|TestBrokenLinks|TestReturningNodes", mode: invariants, args: "-sim.first=SEED"},
 	{dir: nodeDir, tests: "TestTwoSites|TestActiveSites|TestCutOffSites", mode: invariants, args: "-sim.seed=SEED"},
 	{dir: nodeDir, tests: "TestSimulatedCopy", mode: invariants, args: "-sim.copy=SEED"},
 	{dir: nodeDir, tests: "TestMonthOfOperations", mode: invariants, args: "-month.fresh=2 -sim.first=SEED"},

@@ -22,6 +22,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cluster/recovery"
 	"github.com/barograph-db/barograph/cluster/repair"
+	"github.com/barograph-db/barograph/cluster/rescue"
 	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/cluster/throttle"
 	"github.com/barograph-db/barograph/cmd/barograph/internal/losses"
@@ -79,6 +80,7 @@ type member struct {
 	losses    *losses.Detector
 	horizon   *horizon.Tracker
 	lastLoss  *losses.Latest
+	rescue    *rescue.Guard
 	dropper   move.Dropper
 	dropping  chan struct{} // holds a value while shards are being dropped
 	deleter   *deletions.Deleter
@@ -96,9 +98,6 @@ type member struct {
 	peerEnded chan struct{} // receives when a peer was removed from the map
 	// silentPeers is what follow has published last; nil before the first time.
 	silentPeers *[]placement.NodeID
-
-	// keepsForeignShards is set if they may have samples from a standalone run, which are in no snapshot yet.
-	keepsForeignShards bool
 }
 
 // openMember prepares the node's part in its cluster. It starts nothing. made is true if the node has just got its ID.
@@ -135,6 +134,7 @@ func (n *Node) openMember(db *storage.DB, lastLoss *losses.Latest, id placement.
 		return nil, err
 	}
 	r.openHorizon()
+	r.openRescue()
 	common.rules.ReadByAll(func() int { return ledgerVersion(r.cluster) })
 	if r.sharing, err = share.NewSharing(share.Options{
 		Peers: r.cluster, Lists: pushed, MaxScrapers: func() int { return n.file.Load().Barograph.Scrape.Nodes },
@@ -321,10 +321,12 @@ func (r *member) run(ctx context.Context) error {
 	if err := r.cluster.Wait(ctx); err == nil {
 		r.adoptShards()
 		r.losses.Wait(ctx)
+		_ = r.rescue.Check(ctx) // The node starts anyway, and Run retries.
 		r.deleter.CatchUp(ctx)
 		r.updateView(r.cluster.Placement()) // The first query must know the gaps that other nodes have reported.
 		close(r.placed)
 		run(ctx, r.horizon.Run)
+		run(ctx, r.rescue.Run)
 		run(ctx, r.sharing.Run)
 		run(ctx, r.deleter.Run)
 		run(ctx, r.mover.Run)
@@ -552,6 +554,6 @@ func (r *member) querier() querier.Cluster {
 func (r *member) watched() *problems.Member {
 	return &problems.Member{
 		Cluster: r.cluster, DB: r.db, Repairer: r.repairer, Sharing: r.sharing, Outbox: r.outbox, MaxHintBytes: r.room, Gaps: r.lacking, View: r.view.Load,
-		Horizon: r.horizon,
+		Horizon: r.horizon, Rescue: r.rescue,
 	}
 }

@@ -40,6 +40,8 @@ type Config struct {
 	protocol uint8
 	// dropHold is how long shards that have moved away stay on disk; default move.DropHold.
 	dropHold time.Duration
+	// dropped is called after each drop of shards; may be nil.
+	dropped func()
 	// window is the initial window of the admission gate; 0 is its default.
 	window int
 	// wrapStore adds to the cost of storing frames; may be nil.

@@ -100,6 +100,9 @@ func (r *member) delete(ctx context.Context, d deletions.Deletion) error {
 
 // dropUndeleted drops shards on disk that still have deleted samples.
 func (r *member) dropUndeleted(ctx context.Context, number uint64, choose func(*series.ShardSet) *series.ShardSet) error {
+	if err := r.rescue.Check(ctx); err != nil {
+		return err
+	}
 	if err := errors.Join(r.db.Flush(ctx), r.db.Expire(ctx, r.expired())); err != nil {
 		return err
 	}
@@ -108,7 +111,7 @@ func (r *member) dropUndeleted(ctx context.Context, number uint64, choose func(*
 		return err
 	}
 	if drop := choose(held.Shards); drop.Len() > 0 {
-		if err := r.db.DropShards(ctx, drop, held.Before); err != nil {
+		if err := r.rescue.Drop(ctx, drop, held.Before); err != nil {
 			return err
 		}
 	}

@@ -3,10 +3,10 @@ package node
 import (
 	"context"
 	"math"
-	"path/filepath"
 
 	"github.com/barograph-db/barograph/cluster/detach"
-	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/cluster/rescue"
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 // checkMembership runs before any file is changed.
@@ -30,31 +30,59 @@ func (s *stack) checkMembership(c *scope) error {
 
 // recordMembership also makes up for a time in which the node has run standalone.
 func (s *stack) recordMembership(ctx context.Context) error {
-	if p := s.member.cluster.Placement(); p != nil && s.guard.IsDetached() {
-		if err := s.reattach(ctx, p); err != nil {
-			s.member.keepsForeignShards = true
-			return err
-		}
+	attach := func() error { return s.guard.Attach(s.cfg.Cluster.Name, s.cfg.Cluster.Trust()) }
+	if !s.guard.IsDetached() {
+		return attach()
 	}
-	return s.guard.Attach(s.cfg.Cluster.Name, s.cfg.Cluster.Trust())
+
+	// Repair does not wait for the snapshot, but the detachment is forgotten only after both.
+	s.logger.Warn("This node has run without its cluster; all replicas of its shards are now repaired")
+	unscheduled := s.member.repairAllReplicas()
+	s.member.rescue.SetDetached(func() error {
+		if unscheduled != nil {
+			unscheduled = s.member.repairAllReplicas()
+		}
+		if unscheduled != nil {
+			return unscheduled
+		}
+		return attach()
+	})
+	_ = s.member.rescue.Check(ctx) // It reports a failure itself, and retries.
+	return nil
 }
 
-func (s *stack) reattach(ctx context.Context, p *placement.Placement) error {
-	s.logger.Warn("This node has run without its cluster; all replicas of its shards are now repaired")
-	self := s.peers.Self()
-	replicas := append(p.Peers(self), self) // This one may have deleted samples.
-	if err := s.member.outbox.Lose(replicas, math.MinInt64, s.member.latestAccepted()); err != nil {
-		return err
-	}
-	if len(p.Nodes) <= p.Factor {
+func (r *member) repairAllReplicas() error {
+	p, self := r.cluster.Placement(), r.cluster.Self()
+	if p == nil {
 		return nil
 	}
+	replicas := append(p.Peers(self), self) // This one may have deleted samples.
+	return r.outbox.Lose(replicas, math.MinInt64, r.latestAccepted())
+}
 
-	// Samples of other shards are about to be dropped, and its own may have moved meanwhile.
-	name, err := s.db.Snapshot(ctx, false)
-	if err == nil {
-		s.logger.Error("The cluster lacks what this node has accepted for the shards of others; run barograph import with this snapshot, and then delete it",
-			"snapshot", filepath.Join(s.cfg.Storage.Path, "snapshots", name))
+// openRescue creates the guard through which this node drops shards.
+func (r *member) openRescue() {
+	n := r.node
+	r.rescue = rescue.Open(rescue.Options{
+		Self: r.cluster.Self(), Placement: r.cluster.Placement, Newest: r.cluster.Newest, LossesAfter: r.horizon.LossesAfter,
+		Store: rescue.Store{Shards: r.flushedShards, Snapshot: r.db.SnapshotWith, Drop: r.dropFromStorage},
+		Empty: !hasSamples(r.db), Dir: n.cfg.Storage.Path, FS: n.cfg.disk, Logger: n.logger,
+	})
+}
+
+func (r *member) flushedShards(ctx context.Context) (*series.ShardSet, error) {
+	if err := r.db.Flush(ctx); err != nil {
+		return nil, err
+	}
+	held, err := r.db.Holdings(ctx)
+	return held.Shards, err
+}
+
+// dropFromStorage must be called only by the guard.
+func (r *member) dropFromStorage(ctx context.Context, shards *series.ShardSet, before uint32) error {
+	err := r.db.DropShards(ctx, shards, before)
+	if dropped := r.node.cfg.dropped; dropped != nil {
+		dropped()
 	}
 	return err
 }

@@ -37,6 +37,9 @@ func (r *member) newMover(engine *querier.Engine) (err error) {
 
 // copyShards copies a request of a move from other nodes.
 func (r *member) copyShards(ctx context.Context, s move.TimeRange, take move.Take) error {
+	if err := r.rescue.Check(ctx); err != nil {
+		return err
+	}
 	if err := r.db.WaitForMerges(ctx); err != nil {
 		return err
 	}
@@ -122,7 +125,7 @@ func (r *member) dropMoved(ctx context.Context) error {
 
 func (r *member) dropNext(ctx context.Context) error {
 	p, self := r.cluster.Placement(), r.cluster.Self()
-	if p == nil || r.keepsForeignShards || holdsAll(p, self) {
+	if p == nil || r.rescue.Failure() != nil || holdsAll(p, self) {
 		r.dropper = move.Dropper{}
 		r.node.metrics.givenUp.Set(0)
 		return nil
@@ -151,7 +154,7 @@ func (r *member) dropNext(ctx context.Context) error {
 	if !ok || r.cluster.Placement() != p {
 		return nil
 	}
-	if err := r.db.DropShards(ctx, drop.Shards, drop.Before); err != nil {
+	if err := r.rescue.Drop(ctx, drop.Shards, drop.Before); err != nil {
 		return err
 	}
 	r.node.logger.Info("Dropped shards that other nodes hold; their disk space is freed gradually", "shards", drop.Shards.Len(), "epoch", p.Epoch)

@@ -43,7 +43,8 @@ type fleet struct {
 	nodes []*simNode
 	ended sync.WaitGroup // processes that were killed and have not noticed it yet
 
-	sideFiles sync.Map // the names of those that sideFileGuard has checked
+	swapping  sync.Mutex // held while a crash replaces a disk, for readers in other goroutines
+	sideFiles sync.Map   // the names of those that sideFileGuard has checked
 
 	mu struct {
 		sync.Mutex
@@ -311,7 +312,9 @@ func (f *fleet) kill(rng *rand.Rand, keep int, nodes ...*simNode) {
 	}
 	for _, n := range nodes {
 		f.net.Kill(n.name)
+		f.swapping.Lock()
 		n.mem = n.mem.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: keep, RNG: rand.New(rand.NewPCG(rng.Uint64(), 1))})
+		f.swapping.Unlock()
 		n.stall.releaseKilled()
 	}
 	for _, p := range gone {

@@ -48,6 +48,7 @@ func newMoves(t *testing.T) *moves {
 		n.cfg.dropHold = 20 * time.Second
 	}
 	m := &moves{&simulation{fleet: f, seed: 1, ledger: newBooks()}, f.nodes}
+	m.checkDrops()
 	f.nodes = m.all[:3]
 	return m
 }

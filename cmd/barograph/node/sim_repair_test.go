@@ -424,7 +424,12 @@ func (m *simulation) repaired(n *simNode) {
 
 // held is what lies in the storage of a node whose process has ended.
 func (m *simulation) held(n *simNode) map[sampleKey]float64 {
-	db, err := storage.Open(n.cfg.Storage.Path, storage.Options{FS: n.disk()})
+	return m.samplesIn(n.disk(), n.cfg.Storage.Path)
+}
+
+// samplesIn returns the samples in a data directory or a snapshot that no process has open.
+func (m *simulation) samplesIn(fs vfs.FS, dir string) map[sampleKey]float64 {
+	db, err := storage.Open(dir, storage.Options{FS: fs})
 	require.NoError(m.t, err)
 	defer db.Close()
 	set, err := db.Select(context.Background(), series.Selector{Mint: math.MinInt64, Maxt: math.MaxInt64})

@@ -50,7 +50,7 @@ func (c *checker) check(now time.Time) {
 		}
 	}
 	conditions := slices.Concat(c.raftConditions(), conditionsOf(now, c.nodeState()), c.relabelConditions(now), c.startConditions(), c.queryConditions())
-	conditions = slices.Concat(conditions, c.networkConditions(), c.flagConditions(), c.collisionConditions())
+	conditions = slices.Concat(conditions, c.networkConditions(), c.flagConditions(), c.collisionConditions(), c.rescueConditions())
 	conditions = append(conditions, c.failingDiscoveries()...) // Last, since gossip drops what exceeds its limit.
 	own, before := c.dated(now, conditions), c.ownConditions()
 	c.conditions.Store(&own)

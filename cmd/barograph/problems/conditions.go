@@ -43,6 +43,8 @@ var describers = map[string]func(l *list, n *cluster.NodeStatus, s Condition) Pr
 	udpBlocked:       describeUDPBlocked,
 	nameShared:       describeNameShared,
 
+	rescueSnapshot: describeRescueSnapshot,
+	rescueFailed:   describeRescueFailed,
 	nodeDetached:   describeNodeDetached,
 	clusterRenamed: describeClusterRenamed,
 	factorDiffers:  describeFactorDiffers,

@@ -12,6 +12,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/gaps"
 	"github.com/barograph-db/barograph/cluster/horizon"
 	"github.com/barograph-db/barograph/cluster/repair"
+	"github.com/barograph-db/barograph/cluster/rescue"
 	"github.com/barograph-db/barograph/cluster/upgrade"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/retention/general"
@@ -66,6 +67,8 @@ type Member struct {
 	Gaps *gaps.Tracker
 	// Horizon knows which days replicas have dropped.
 	Horizon *horizon.Tracker
+	// Rescue knows whether a snapshot is overdue.
+	Rescue *rescue.Guard
 	// View returns the query planner's view of the cluster, or nil before there is one.
 	View func() *plan.View
 }

@@ -1,0 +1,76 @@
+//go:build !race
+
+package e2e
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// A removed node returns with the last copy of its shards, after the loss was acknowledged. The command of the problem brings every
+// sample back.
+func TestRescueSnapshotIsImportedByItsCommand(t *testing.T) {
+	beside(t)
+	const (
+		series = 300
+		count  = "count(last_over_time(kept[1h]))"
+	)
+	r := planRegion(t, 3, "--cluster.replication-factor=1")
+	r.dir = filepath.Join(r.dir, "an operator's data")
+	require.NoError(t, os.Mkdir(r.dir, 0o700))
+	r.start()
+	eventually(t, time.Minute, "the cluster has formed", r.complete)
+
+	var text strings.Builder
+	for i := range series {
+		fmt.Fprintf(&text, "kept{i=\"%d\"} 1\n", i)
+	}
+	first, removed := r.nodes[0], r.nodes[2]
+	r.importText(first, text.String())
+
+	removed.kill()
+	eventually(t, time.Minute, "the node is removed", func() bool {
+		_, err := r.try(first, "remove", removed.name, "--force")
+		return err == nil
+	})
+	eventually(t, time.Minute, "the loss is reported", func() bool { return r.problem(first, "samples-lost") != nil })
+	r.command(first, "acknowledge-loss")
+	require.False(t, r.returns(first, count, series))
+
+	r.launch(removed)
+	r.ready(removed)
+	var rescued *reportedProblem
+	eventually(t, time.Minute, "another node shows the snapshot", func() bool {
+		rescued = r.problem(first, "rescue-snapshot")
+		return rescued != nil
+	})
+	require.Equal(t, removed.name, rescued.Node)
+
+	// The test has built the program under another name.
+	command := exec.Command("sh", "-c", `barograph() { "$0" "$@"; }; `+rescued.Command, binary)
+	out, err := command.CombinedOutput()
+	require.NoError(t, err, "%s: %s", rescued.Command, out)
+	r.allReturn(map[string]int{count: series})
+	eventually(t, time.Minute, "the problem has ended", func() bool { return r.problem(first, "rescue-snapshot") == nil })
+}
+
+type reportedProblem struct{ ID, Node, Command string }
+
+// problem returns the first problem with an ID that a node lists, or nil.
+func (r *region) problem(n *regionNode, id string) *reportedProblem {
+	var list struct{ Problems []*reportedProblem }
+	require.NoError(r.t, json.Unmarshal(dataOf(r.t, n.web, "/api/v1/status/problems"), &list))
+	if i := slices.IndexFunc(list.Problems, func(p *reportedProblem) bool { return p.ID == id }); i >= 0 {
+		return list.Problems[i]
+	}
+	return nil
+}
