@@ -2,11 +2,11 @@ package cluster
 
 import (
 	"context"
-	"math"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/barograph-db/barograph/cluster/completeness"
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/storage/backoff"
@@ -36,9 +36,7 @@ func (c *Cluster) CatchingUp() string {
 	case c.opts.Repairing != nil && c.opts.Repairing():
 		return "this node may have lost samples, and is comparing itself with the replicas that are up"
 	}
-	if slices.ContainsFunc(c.Gaps(), func(g PublishedGap) bool {
-		return g.Node == c.Self() && g.By != c.Self() && g.Maxt == math.MaxInt64 && c.Alive(g.By)
-	}) {
+	if c.Completeness().Lacks(completeness.Serve, c.Self()) {
 		return "other nodes are still delivering the samples that they have buffered for this node"
 	}
 	return ""

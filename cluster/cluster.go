@@ -14,6 +14,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/barograph-db/barograph/cluster/completeness"
 	"github.com/barograph-db/barograph/cluster/consensus"
 	"github.com/barograph-db/barograph/cluster/gossip"
 	"github.com/barograph-db/barograph/cluster/links"
@@ -62,6 +63,8 @@ type Cluster struct {
 		sync.Mutex
 		byNode map[placement.NodeID]decodedGaps
 	}
+	// collected has the gaps that CollectGaps has found last.
+	collected atomic.Pointer[[]completeness.Gap]
 	// lastUnconfirmed is the entry that PublishUnconfirmed has published last.
 	lastUnconfirmed atomic.Pointer[[]byte]
 

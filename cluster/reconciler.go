@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/barograph-db/barograph/cluster/completeness"
 	"github.com/barograph-db/barograph/cluster/consensus"
 	"github.com/barograph-db/barograph/cluster/gossip"
 	"github.com/barograph-db/barograph/cluster/placement"
@@ -205,7 +206,7 @@ func (l *lasting) long(now time.Time, is bool) bool {
 // was known. settled reports whether they also all used this placement for their writes.
 func (c *Cluster) sound(now time.Time, p *placement.Placement) (sound, settled bool) {
 	known := len(p.Short) == 0 && p.Spread != nil && !slices.Contains(p.Spread, false)
-	sound = !known && len(c.Gaps()) == 0
+	sound = !known && c.Completeness().Complete(completeness.Settle)
 	settled = sound && p.Epoch == c.reconciler.epoch
 	c.reconciler.epoch = p.Epoch
 	if sound {

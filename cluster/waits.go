@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/barograph-db/barograph/cluster/completeness"
 	"github.com/barograph-db/barograph/cluster/gossip"
 	"github.com/barograph-db/barograph/cluster/placement"
 )
@@ -120,7 +121,7 @@ func (c *Cluster) Lacks() string {
 	if why := c.newcomerWaits(); why != "" {
 		return why
 	}
-	if slices.ContainsFunc(c.Gaps(), func(g PublishedGap) bool { return g.Node == c.Self() }) {
+	if c.Completeness().Lacks(completeness.StopNext, c.Self()) {
 		return "this node is still catching up"
 	}
 	return ""

@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/common/version"
 
 	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/cluster/completeness"
 	"github.com/barograph-db/barograph/cluster/deletions"
 	"github.com/barograph-db/barograph/cluster/gaps"
 	"github.com/barograph-db/barograph/cluster/horizon"
@@ -425,20 +426,30 @@ func (r *member) updateView(p *placement.Placement) {
 	r.seeing.Lock()
 	defer r.seeing.Unlock()
 	changes := r.changes()
-	expired, lost := r.horizon.View()
-	r.lastLoss.ObserveCluster(lost, r.node.clock.Now())
-	unverified := r.losses.Gaps() // Read this first: it ends only after repair has got the gap of a loss.
-	gaps := slices.Concat(unverified, r.lacking.Unconfirmed(), r.gaps(), r.forwarder.Gaps(), r.deleter.Gaps(p), expired, r.cluster.Unconfirmed())
-	for _, g := range r.cluster.Gaps() {
-		gaps = append(gaps, g.Gap)
-	}
+	state := r.cluster.CollectGaps(r.gapSources(p))
+	lost := state.Loss(completeness.Query)
+	r.lastLoss.ObserveCluster(horizon.Loss(lost), r.node.clock.Now())
+
 	now := r.view.Load()
 	view := plan.NewView(plan.Cluster{
-		Placement: p, Self: r.cluster.Self(), Alive: r.cluster.Alive, Silent: r.lacking.Silent, Gaps: gaps, Lost: plan.Loss(lost), Last: now,
+		Placement: p, Self: r.cluster.Self(), Alive: r.cluster.Alive, Silent: r.lacking.Silent,
+		Gaps: state.Gaps(completeness.Query), Lost: plan.Loss(lost), Last: now,
 	})
 	if now == nil || now.Epoch <= view.Epoch {
 		r.view.Store(&view)
 		r.seen.Store(changes)
+	}
+}
+
+func (r *member) gapSources(p *placement.Placement) completeness.Sources {
+	return completeness.Sources{
+		Horizons: func() ([]placement.Gap, completeness.Loss) {
+			expired, lost := r.horizon.View()
+			return expired, completeness.Loss(lost)
+		},
+		Unverified: r.losses.Gaps, Unconfirmed: r.lacking.Unconfirmed, UnconfirmedPeers: r.cluster.Unconfirmed,
+		Own: r.gaps, Relayed: r.forwarder.Gaps,
+		Undeleted: func() []placement.Gap { return r.deleter.Gaps(p) },
 	}
 }
 

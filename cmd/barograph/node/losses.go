@@ -2,9 +2,9 @@ package node
 
 import (
 	"context"
-	"math"
 	"time"
 
+	"github.com/barograph-db/barograph/cluster/completeness"
 	"github.com/barograph-db/barograph/cluster/horizon"
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cluster/protocol"
@@ -41,15 +41,8 @@ func (r *member) isWitness(id placement.NodeID) bool {
 func (r *member) repairing() bool { return r.losses.Verifying() || r.repairer.Recovering() }
 
 // lackingNodes is repair.Options.Lacking.
-func (r *member) lackingNodes(span series.Span) (ids []placement.NodeID) {
-	for _, g := range r.cluster.Gaps() {
-		// A node that only misses heartbeats has such a gap, as all do for a moment after the start of another one.
-		isSuspected := g.By == g.Node && g.Maxt == math.MaxInt64
-		if !isSuspected && g.Mint <= span.Maxt && span.Mint <= g.Maxt {
-			ids = append(ids, g.Node)
-		}
-	}
-	return ids
+func (r *member) lackingNodes(span series.Span) []placement.NodeID {
+	return r.cluster.Completeness().Lacking(completeness.Vouch, span)
 }
 
 // unrecoverable is repair.Options.Unrecoverable.

@@ -3,16 +3,18 @@ package node
 import (
 	"context"
 	"errors"
-	"math"
+	"slices"
 	"time"
 
 	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/cluster/completeness"
 	"github.com/barograph-db/barograph/cluster/move"
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/storage"
 	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 // newMover creates the Mover, which fills the replicas of this node.
@@ -65,14 +67,10 @@ func (r *member) copyShards(ctx context.Context, s move.TimeRange, take move.Tak
 	})
 }
 
-// ownGaps returns the times for which this node lacks samples, as reported by other nodes. They are alive and will
-// deliver the samples, or have discarded them.
-func (r *member) ownGaps() []move.Gap {
-	var gaps []move.Gap
-	for _, g := range r.cluster.Gaps() {
-		if g.Node == r.cluster.Self() && g.By != g.Node && (g.Maxt < math.MaxInt64 || r.cluster.Alive(g.By)) {
-			gaps = append(gaps, move.Gap{From: g.Mint, To: g.Maxt})
-		}
+// ownGaps is move.Options.Gaps.
+func (r *member) ownGaps() (gaps []move.Gap) {
+	for _, g := range r.cluster.Completeness().GapsOf(completeness.FinishMove, r.cluster.Self()) {
+		gaps = append(gaps, move.Gap{From: g.Mint, To: g.Maxt})
 	}
 	return gaps
 }
@@ -138,13 +136,11 @@ func (r *member) dropNext(ctx context.Context) error {
 	if !heard {
 		known = 0
 	}
-	lacking := map[placement.NodeID]bool{}
-	for _, g := range r.cluster.Gaps() {
-		lacking[g.Node] = true
-	}
+	state := r.cluster.Completeness()
+	lacking := state.Lacking(completeness.Drop, series.Always())
 	drop, ok := r.dropper.Next(move.Situation{
 		Now: time.Now(), Hold: r.node.cfg.dropHold, Self: self, Placement: p, Known: known, Newest: r.cluster.Newest(),
-		Sound: func(id placement.NodeID) bool { return r.cluster.Alive(id) && !lacking[id] },
+		Sound: func(id placement.NodeID) bool { return r.cluster.Alive(id) && !slices.Contains(lacking, id) },
 		Held:  move.Holdings(held),
 	})
 	r.node.metrics.givenUp.Set(float64(r.dropper.Waiting()))

@@ -3,9 +3,9 @@ package node
 import (
 	"context"
 	"errors"
-	"math"
 	"slices"
 
+	"github.com/barograph-db/barograph/cluster/completeness"
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cluster/repair"
@@ -68,13 +68,9 @@ func (r *member) lacks(g repair.Gap) {
 }
 
 // reporters returns the nodes that have discarded samples that they had buffered for this node.
-func (r *member) reporters() (ids []placement.NodeID) {
+func (r *member) reporters() []placement.NodeID {
 	self := r.cluster.Self()
-	for _, g := range r.cluster.Gaps() {
-		if g.Node == self && g.By != self && g.Maxt != math.MaxInt64 && !slices.Contains(ids, g.By) {
-			ids = append(ids, g.By)
-		}
-	}
+	ids := r.cluster.Completeness().Reporters(completeness.Repair, self)
 	if _, some := r.outbox.Lost(self); some {
 		ids = append(ids, self)
 	}

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/cluster/completeness"
 	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -39,7 +39,7 @@ func (s *stack) describeSnapshot() *catalog.Snapshot {
 		}
 	}
 	if m := s.member; m != nil {
-		about.CatchingUp = slices.ContainsFunc(m.cluster.Gaps(), func(g cluster.PublishedGap) bool { return g.Node == self })
+		about.CatchingUp = m.cluster.Completeness().Lacks(completeness.Snapshot, self)
 	}
 	return about
 }
