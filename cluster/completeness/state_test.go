@@ -68,7 +68,7 @@ func TestWhichDecisionsAGapAffects(t *testing.T) {
 		"unconfirmed peer":    {collected(func(s *Sources) *func() []placement.Gap { return &s.UnconfirmedPeers }), []Decision{Query}},
 		"pending deletion":    {collected(func(s *Sources) *func() []placement.Gap { return &s.Undeleted }), []Decision{Query}},
 		"horizon":             {withHorizons([]placement.Gap{closed}, Loss{}), []Decision{Query}},
-		"recorded loss":       {withHorizons(nil, loss), []Decision{Query}},
+		"recorded loss":       {withHorizons(nil, loss), []Decision{Query, Drop}},
 		"nothing":             {withHorizons(nil, Loss{}), nil},
 	} {
 		t.Run(name, func(t *testing.T) {

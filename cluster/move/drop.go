@@ -18,9 +18,10 @@ const DropHold = 10 * time.Minute
 //	           any more, and all living nodes know it    hold time begins
 //	           the hold time is over                     the noted samples are dropped, later ones are not
 //
-// A shard is not needed while it has as many whole replicas as it should have, all on living nodes without gaps, and none is
-// filling. Otherwise the hold time begins again. It also does when a living node knows only an older epoch: it may have come
-// back with an old placement, and write with it. Nothing is dropped while another node knows a newer epoch than this one.
+// A shard is not needed while it has as many whole replicas as it should have, all on living nodes without gaps, none is
+// filling, and no loss is recorded for it. Otherwise the hold time begins again. It also does when a living node knows only an older
+// epoch: it may have come back with an old placement, and write with it. Nothing is dropped while another node knows a newer
+// epoch than this one.
 //
 // Samples that arrived after the note are kept: if the shard has come back in the meantime, others may have written them here
 // before this node learned of it.
@@ -54,6 +55,8 @@ type Situation struct {
 	Known, Newest uint64
 	// Sound reports whether a node is alive and no gap of it is known.
 	Sound func(placement.NodeID) bool
+	// Lost has the shards whose replicas may all lack samples. It may be nil.
+	Lost *series.ShardSet
 	// Held is all that is on disk.
 	Held Holdings
 }
@@ -97,7 +100,8 @@ func (s *Situation) needs(shard series.Shard) bool {
 	p := s.Placement
 	return p.Epoch < s.Newest || slices.ContainsFunc(p.Overlapping(shard, s.Held.Shards.Bits), func(n series.Shard) bool {
 		whole, filling := p.Replicas(n)
-		return filling != nil || len(whole) < p.Factor || p.Holds(n, s.Self) ||
+		isLost := s.Lost != nil && s.Lost.Contains(n)
+		return filling != nil || len(whole) < p.Factor || p.Holds(n, s.Self) || isLost ||
 			slices.ContainsFunc(whole, func(r placement.Replica) bool { return !s.Sound(r.Node) })
 	})
 }

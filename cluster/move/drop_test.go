@@ -42,10 +42,13 @@ func TestDropper(t *testing.T) {
 		known   uint64 // 0: the epoch
 		newest  uint64 // 0: the epoch
 		unsound int
+		lost    *series.ShardSet
 		want    []int
 		upTo    uint32
 	}
 	moved := placed(7, 2, "12", "23", "34", "14")
+	lostFirst := &series.ShardSet{Bits: 2}
+	lostFirst.Add(1)
 	const m = time.Minute
 	for name, looks := range map[string][]look{
 		"nothing moved":            {{p: placed(7, 2, "12", "13", "14", "12")}, {after: 60 * m, p: placed(7, 2, "12", "13", "14", "12")}},
@@ -58,6 +61,12 @@ func TestDropper(t *testing.T) {
 		"somebody is back":         {{p: moved}, {after: 5 * m, p: moved, known: 3, before: 120}, {after: 5 * m, p: moved, before: 130}, {after: 5 * m, p: moved, want: []int{1, 2}, upTo: 120}},
 		"a later epoch is no news": {{p: moved}, {after: 5 * m, p: placed(9, 2, "12", "23", "34", "14")}, {after: 5 * m, p: placed(9, 2, "12", "23", "34", "14"), known: 8, want: []int{1, 2}, upTo: 100}},
 		"a replica has a gap":      {{p: moved, unsound: 4}, {after: 20 * m, p: moved, unsound: 4, want: []int{1}, upTo: 100}},
+		"a loss is recorded": {
+			{p: moved, lost: lostFirst},
+			{after: 20 * m, p: moved, lost: lostFirst, want: []int{2}, upTo: 100},
+			{after: m, p: moved, held: []int{1}},
+			{after: 10 * m, p: moved, held: []int{1}, want: []int{1}, upTo: 100},
+		},
 		"too few replicas":         {{p: placed(7, 3, "123", "234", "34", "134")}, {after: 20 * m, p: placed(7, 3, "123", "234", "34", "134"), want: []int{1}, upTo: 100}},
 		"one fills":                {{p: placed(7, 2, "12", "23+4", "34", "14")}, {after: 20 * m, p: placed(7, 2, "12", "23+4", "34", "14"), want: []int{2}, upTo: 100}},
 		"it fills here":            {{p: placed(7, 2, "12", "23+1", "34", "14")}, {after: 20 * m, p: placed(7, 2, "12", "23+1", "34", "14"), want: []int{2}, upTo: 100}},
@@ -93,6 +102,7 @@ func TestDropper(t *testing.T) {
 				drop, ok := d.Next(Situation{
 					Now: now, Hold: DropHold, Self: id(1), Placement: l.p, Known: l.known, Newest: l.newest,
 					Sound: func(node placement.NodeID) bool { return node != id(l.unsound) },
+					Lost:  l.lost,
 					Held:  Holdings{Shards: held, Before: l.before},
 				})
 				require.Equal(t, l.want != nil, ok, "look %d", i)

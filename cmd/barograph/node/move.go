@@ -141,6 +141,7 @@ func (r *member) dropNext(ctx context.Context) error {
 	drop, ok := r.dropper.Next(move.Situation{
 		Now: time.Now(), Hold: r.node.cfg.dropHold, Self: self, Placement: p, Known: known, Newest: r.cluster.Newest(),
 		Sound: func(id placement.NodeID) bool { return r.cluster.Alive(id) && !slices.Contains(lacking, id) },
+		Lost:  state.Loss(completeness.Drop).Shards,
 		Held:  move.Holdings(held),
 	})
 	r.node.metrics.givenUp.Set(float64(r.dropper.Waiting()))
