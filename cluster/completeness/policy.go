@@ -45,7 +45,7 @@ const (
 var table = [decisionCount][causeCount]cell{
 	// Hinted, HintedByDownNode, Discarded, Suspected, Unrepaired, Unpublished, Unverified, Unconfirmed, Undeleted, Expired, Lost.
 	Query:      {yes, yes, yes, yes, yes, yes, yes, yes, yes, yes, yes},
-	Drop:       {yes, yes, yes, yes, yes, no, no, no, no, no, yes},
+	Drop:       {yes, yes, yes, yes, yes, no, no, yes, no, no, yes},
 	StopNext:   {yes, yes, yes, yes, yes, no, no, no, no, no, no},
 	Serve:      {yes, no, no, no, no, no, no, no, no, no, no},
 	Settle:     {yes, yes, yes, yes, yes, no, no, no, no, no, no},
