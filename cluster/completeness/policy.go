@@ -52,7 +52,7 @@ var table = [decisionCount][causeCount]cell{
 	FinishMove: {yes, no, yes, no, no, no, no, no, no, no, no},
 	Vouch:      {yes, yes, yes, no, yes, no, no, no, no, no, no},
 	Repair:     {no, no, yes, no, no, no, no, no, no, no, no},
-	Snapshot:   {yes, yes, yes, yes, yes, no, no, yes, no, no, no},
+	Snapshot:   {yes, yes, yes, yes, yes, no, yes, yes, no, no, no},
 }
 
 // Counts reports whether gaps of a cause affect the decision.

@@ -63,7 +63,7 @@ func TestWhichDecisionsAGapAffects(t *testing.T) {
 
 		"own gap":             {collected(func(s *Sources) *func() []placement.Gap { return &s.Own }), []Decision{Query}},
 		"relayed gap":         {collected(func(s *Sources) *func() []placement.Gap { return &s.Relayed }), []Decision{Query}},
-		"unverified volume":   {collected(func(s *Sources) *func() []placement.Gap { return &s.Unverified }), []Decision{Query}},
+		"unverified volume":   {collected(func(s *Sources) *func() []placement.Gap { return &s.Unverified }), []Decision{Query, Snapshot}},
 		"unconfirmed history": {collected(func(s *Sources) *func() []placement.Gap { return &s.Unconfirmed }), []Decision{Query, Drop, Snapshot}},
 		"unconfirmed peer":    {collected(func(s *Sources) *func() []placement.Gap { return &s.UnconfirmedPeers }), []Decision{Query, Drop, Snapshot}},
 		"pending deletion":    {collected(func(s *Sources) *func() []placement.Gap { return &s.Undeleted }), []Decision{Query}},
