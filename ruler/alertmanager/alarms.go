@@ -15,6 +15,9 @@ import (
 
 // An alarm must not depend on what has failed, so it needs neither the storage, nor rules, nor Raft.
 
+// SamplesLostAlert is the only alarm that is a warning, since rules go on.
+const SamplesLostAlert = "BarographSamplesLost"
+
 const (
 	noLeaderAlert, impairedAlert = "BarographNoLeader", "BarographAlertingImpaired"
 	// noLeaderTimeout and impairedTimeout are how long their causes must have lasted.
@@ -33,6 +36,8 @@ type Alarm struct {
 	Text, Advice string
 	// Urgent has BarographAlertingImpaired sent at once.
 	Urgent bool
+	// Delegated is set if other nodes send it. This node then sends only its end, provided that it has sent the alarm earlier.
+	Delegated bool
 }
 
 // alarmKey has the labels that tell alarms apart.
@@ -42,6 +47,7 @@ type alarmKey struct{ name, id, node string }
 type cause struct {
 	timeout     time.Duration
 	annotations model.LabelSet
+	delegated   bool
 }
 
 // alarmState is the progress of an alarm.
@@ -68,7 +74,7 @@ func (a *Alertmanager) causes() map[alarmKey]cause {
 	}
 
 	if !hasLeader {
-		causes[alarmKey{name: noLeaderAlert, node: a.cluster.NodeName}] = cause{noLeaderTimeout, model.LabelSet{
+		causes[alarmKey{name: noLeaderAlert, node: a.cluster.NodeName}] = cause{timeout: noLeaderTimeout, annotations: model.LabelSet{
 			"summary":     model.LabelValue("The Barograph node " + a.cluster.NodeName + " has no Raft leader"),
 			"description": "Unless a majority of the voters can reach each other, no rules are evaluated and no other notifications are sent.",
 		}}
@@ -81,10 +87,10 @@ func (a *Alertmanager) causes() map[alarmKey]cause {
 		if alarm.Urgent {
 			timeout = 0
 		}
-		if alarm.Alert != "" && hasPair { // This site's rules go on.
+		if alarm.Alert != "" && hasPair || alarm.Alert == SamplesLostAlert { // This site's rules go on.
 			description = alarm.Advice
 		}
-		causes[alarmKey{name, alarm.ID, alarm.Node}] = cause{timeout, model.LabelSet{
+		causes[alarmKey{name, alarm.ID, alarm.Node}] = cause{timeout: timeout, delegated: alarm.Delegated, annotations: model.LabelSet{
 			"summary":     model.LabelValue(alarm.Text),
 			"description": model.LabelValue(description),
 		}}
@@ -166,7 +172,9 @@ func (a *Alertmanager) checkAlarms(ctx context.Context, alarms map[alarmKey]*ala
 		alarm.delivered = latest(s.config, alarm.delivered)
 
 		if c, lasts := causes[key]; lasts {
-			a.raise(ctx, s, alarm, key.alert(s, c), c.timeout)
+			if !c.delegated {
+				a.raise(ctx, s, alarm, key.alert(s, c), c.timeout)
+			}
 			continue
 		}
 		if time.Now().Before(alarm.heldUntil) {
@@ -184,14 +192,14 @@ func (a *Alertmanager) checkAlarms(ctx context.Context, alarms map[alarmKey]*ala
 	}
 }
 
-// endNamed makes one attempt to send the ends of the alarms with a name of their own, which concern the role that the node is leaving.
+// endNamed makes one attempt to send the ends of the alarms about the other site, which concern the role that the node is leaving.
 func (a *Alertmanager) endNamed(ctx context.Context, alarms map[alarmKey]*alarmState) {
 	const timeout = 5 * time.Second // It delays a promotion.
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 
 	for key, alarm := range alarms {
-		if key.name != noLeaderAlert && key.name != impairedAlert {
+		if key.name != noLeaderAlert && key.name != impairedAlert && key.name != SamplesLostAlert {
 			a.end(ctx, a.setup.Load(), alarm)
 		}
 	}
@@ -199,7 +207,11 @@ func (a *Alertmanager) endNamed(ctx context.Context, alarms map[alarmKey]*alarmS
 
 // alert returns the alert of an alarm. It has no labels if relabelling drops it.
 func (k alarmKey) alert(s *setup, c cause) *state.Alert {
-	ls := labels.FromStrings(labels.AlertName, k.name, "severity", "critical", "id", k.id, "node", k.node).WithoutEmpty()
+	severity := "critical"
+	if k.name == SamplesLostAlert {
+		severity = "warning"
+	}
+	ls := labels.FromStrings(labels.AlertName, k.name, "severity", severity, "id", k.id, "node", k.node).WithoutEmpty()
 	return &state.Alert{Labels: labelSet(s.Relabel(ls)), Annotations: c.annotations}
 }
 

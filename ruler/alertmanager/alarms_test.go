@@ -32,6 +32,25 @@ func TestAlarmAndItsEndAreRetriedThroughOtherNodes(t *testing.T) {
 	})
 }
 
+func TestDelegatedAlarmIsNeitherSentNorResolved(t *testing.T) {
+	inRig(t, basic, func(r *rig) {
+		own := Alarm{Alert: SamplesLostAlert, ID: "samples-lost"}
+		delegated := own
+		delegated.Delegated = true
+
+		r.nodes[0].alarms.Store([]Alarm{delegated})
+		r.expect(time.Minute)
+		r.nodes[0].alarms.Store([]Alarm{own})
+		sent := r.expect(time.Minute, "samples-lost+")
+		require.Contains(r.t, sent[0].body, `{"alertname":"BarographSamplesLost","id":"samples-lost","severity":"warning"}`)
+
+		r.nodes[0].alarms.Store([]Alarm{delegated})
+		r.expect(2 * alarmInterval)
+		r.nodes[0].alarms.Store([]Alarm{})
+		r.expect(time.Minute, "samples-lost-")
+	})
+}
+
 func TestPromotionEndsTheAlarmOfAStandby(t *testing.T) {
 	for promoted, want := range map[bool][]string{true: {"primary-down-"}, false: nil} {
 		inRig(t, basic, func(r *rig) {

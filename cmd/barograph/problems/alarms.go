@@ -16,7 +16,7 @@ const maxAnnouncers = 3
 
 // Alarms returns the problems that this node must send directly: its own, and those of the cluster if it is among the announcers.
 func (m *Monitor) Alarms() (alarms []alertmanager.Alarm) {
-	alarms = m.siteAlarms()
+	alarms = append(m.siteAlarms(), m.lossAlarms()...)
 	if isStandby(m.opts.Standby()) { // It has no rules of its own.
 		return alarms
 	}
@@ -36,6 +36,25 @@ func (m *Monitor) Alarms() (alarms []alertmanager.Alarm) {
 		}
 	}
 	return alarms
+}
+
+// lossAlarms returns the alarm about lost samples, unless that problem is muted. It can last for days, in which the announcers change,
+// and a former one must not resolve it.
+func (m *Monitor) lossAlarms() []alertmanager.Alarm {
+	list := m.list.Load()
+	if list == nil {
+		return nil
+	}
+	i := slices.IndexFunc(*list, func(p Problem) bool { return p.ID == samplesLost && !p.Muted })
+	if i < 0 {
+		return nil
+	}
+
+	p := (*list)[i].At(m.opts.ExternalURL)
+	return []alertmanager.Alarm{{
+		Alert: alertmanager.SamplesLostAlert, ID: p.ID, Text: p.Text, Delegated: !m.announces(),
+		Advice: "Alerts that depend on those samples may fire or resolve falsely. " + strings.TrimSpace(p.Mend+" "+p.Command),
+	}}
 }
 
 // announces reports whether this node is among the living nodes with the lowest IDs.

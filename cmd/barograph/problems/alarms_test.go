@@ -20,3 +20,19 @@ func TestAlarms(t *testing.T) {
 	})
 	require.Equal(t, []alertmanager.Alarm{{ID: "disk-full", Node: "a", Text: "The disk is full.", Advice: "Enlarge it."}, {ID: "writes-fail"}}, m.Alarms())
 }
+
+func TestAlarmOfLostSamples(t *testing.T) {
+	m := &Monitor{opts: Options{Flags: &config.Flags{Name: "a"}, Standby: func() *cluster.StandbyStatus { return nil }}}
+	list := []Problem{
+		{ID: samplesLost, Severity: Warning, Text: "A part is corrupt.", Mend: "Restore a backup."},
+		{ID: samplesLost, Severity: Warning, Text: "So is another."},
+	}
+	m.list.Store(&list)
+	require.Equal(t, []alertmanager.Alarm{{
+		Alert: "BarographSamplesLost", ID: "samples-lost", Text: "A part is corrupt.",
+		Advice: "Alerts that depend on those samples may fire or resolve falsely. Restore a backup.",
+	}}, m.Alarms())
+
+	mute(list, []string{samplesLost})
+	require.Empty(t, m.Alarms())
+}
