@@ -69,7 +69,7 @@ func (b *backfiller) run(s streams) error {
 	defer stop()
 
 	config, err := b.node.config(ctx)
-	if errors.As(err, new(deniedError)) {
+	if isDenied(err) {
 		fmt.Fprintln(s.err, "barograph: note: this user may not read the server's configuration, so groups that do not set "+
 			"interval and query_offset get the defaults, 1m and 0s")
 	} else if err != nil {
@@ -81,16 +81,13 @@ func (b *backfiller) run(s streams) error {
 	}
 
 	bar := &progress{start: time.Now(), text: func(n int64) string { return fmt.Sprint(n, " evaluations") }}
-	job, err := backfill.New(backfill.Options{
+	job := backfill.New(backfill.Options{
 		Client: b.node.client, Groups: groups, From: from, To: to, Window: b.window, AllowMissing: b.allowMissing,
-		Retry: b.retry, Write: b.write,
+		Retries: b.node.budget(""), Write: b.write,
 		Progress: func(evaluations int64) { bar.sent.Add(evaluations) },
 		Warn:     func(text string) { fmt.Fprintln(s.err, "warning:", escape(text)) },
 		Note:     func(text string) { fmt.Fprintln(aboveBar{s.err}, "barograph: note:", escape(text)) },
 	})
-	if err != nil {
-		return err
-	}
 	if b.store, err = openResultStore(ctx, s, b.node, config, from); err != nil {
 		return err
 	}
@@ -175,17 +172,6 @@ func (b *backfiller) groups(s streams, config *serverConfig, step time.Duration)
 		}
 	}
 	return out, nil
-}
-
-// retry implements backfill.Options.Retry.
-func (b *backfiller) retry(ctx context.Context, query func(context.Context) error) error {
-	return b.node.try(ctx, func(ctx context.Context) error {
-		err := query(ctx)
-		if backfill.IsPermanent(err) {
-			return lastingError{error: err}
-		}
-		return err
-	})
 }
 
 // write implements backfill.Options.Write.

@@ -213,7 +213,7 @@ func TestTryAgain(t *testing.T) {
 	defer server.Close()
 	n, err := newRulesNode(&target{url: server.URL})
 	require.NoError(t, err)
-	n.wait = time.Millisecond
+	n.retries.Delays.Initial = time.Millisecond
 	retries := 0
 	n.retrying = func(error) { retries++ }
 	one := []prompb.TimeSeries{{Samples: []prompb.Sample{{Value: 1}}}}

@@ -36,11 +36,8 @@ func openResultStore(ctx context.Context, s streams, node *rulesNode, config *se
 
 	client := bulk.NewClient(node.client.URL, node.client.HTTP)
 	var target bulk.Target
-	err := node.try(ctx, func(ctx context.Context) (err error) {
+	err := node.budget("").Do(ctx, func() (err error) {
 		target, err = client.Describe(ctx)
-		if err != nil && !bulk.Temporary(err) {
-			return lastingError{error: err}
-		}
 		return err
 	})
 	switch {

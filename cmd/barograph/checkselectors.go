@@ -7,10 +7,13 @@ import (
 
 	"github.com/alecthomas/kingpin/v2"
 	v1 "github.com/prometheus/client_golang/api/prometheus/v1"
+	"github.com/prometheus/common/model"
 
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/querier/selectors"
 	"github.com/barograph-db/barograph/ruler/rules"
+	"github.com/barograph-db/barograph/storage/coverage"
+	"github.com/barograph-db/barograph/storage/httpretry"
 	"github.com/barograph-db/barograph/storage/textfile"
 )
 
@@ -115,14 +118,14 @@ func (c *selectorCheck) lookUp(selector string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	queries, err := client.Prometheus()
-	if err != nil {
-		return "", err
-	}
 	ctx, cancel := context.WithTimeout(context.Background(), selectorTimeout)
 	defer cancel()
 	now, why := time.Now(), ""
-	found, _, _, err := v1.NewAPI(queries).Series(ctx, []string{selector}, now.Add(-c.since), now, v1.WithLimit(1))
+	var found []model.LabelSet
+	_, err = client.Caller(coverage.PartialQuery, httpretry.Once()).Query(ctx, func(api v1.API) (warnings v1.Warnings, err error) {
+		found, warnings, _, err = api.Series(ctx, []string{selector}, now.Add(-c.since), now, v1.WithLimit(1))
+		return warnings, err
+	})
 	if err != nil {
 		return "", err
 	}

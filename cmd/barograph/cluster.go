@@ -22,7 +22,9 @@ import (
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
 	"github.com/barograph-db/barograph/cmd/barograph/problems"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/envelope"
+	"github.com/barograph-db/barograph/storage/httpretry"
 )
 
 // clusterClient requests the status of a cluster from a node.
@@ -114,7 +116,9 @@ func (c *clusterClient) do(ctx context.Context, method, path string, form url.Va
 	if c.noTimeout {
 		limits.Timeout = apiclient.NoTimeout
 	}
-	resp, err := client.Do(ctx, apiclient.Form(method, "/api/v1/"+path, form), limits)
+
+	// The commands print the warnings of a partial report.
+	resp, err := client.Caller(coverage.PartialQuery, httpretry.Once()).Do(ctx, apiclient.Form(method, "/api/v1/"+path, form), limits)
 	if err != nil {
 		return err
 	}
@@ -124,7 +128,7 @@ func (c *clusterClient) do(ctx context.Context, method, path string, form url.Va
 	case err != nil && resp.StatusCode == http.StatusNotFound && isBarograph(ctx, client):
 		return &standaloneError{client.URL.String()}
 	case err != nil && apiclient.Denied(resp.StatusCode):
-		return deniedError{fmt.Errorf("%s answered %s: %s", client.URL, resp.Status, resp.Body)}
+		return httpretry.WithStatus(fmt.Errorf("%s answered %s: %s", client.URL, resp.Status, resp.Body), resp.StatusCode, resp.Header)
 	case err != nil:
 		return fmt.Errorf("%s answered %s: %.200q", client.URL, resp.Status, resp.Body)
 	case answer.Status != envelope.StatusSuccess:
@@ -140,7 +144,7 @@ func (c *clusterClient) do(ctx context.Context, method, path string, form url.Va
 
 // isBarograph reports whether a Barograph node responds to a client.
 func isBarograph(ctx context.Context, client *apiclient.Client) bool {
-	resp, err := client.Do(ctx, apiclient.Request{Path: "/-/healthy"}, apiclient.Limits{MaxBytes: 100})
+	resp, err := client.Caller(apiclient.NoSamples, httpretry.Once()).Do(ctx, apiclient.Request{Path: "/-/healthy"}, apiclient.Limits{MaxBytes: 100})
 	return err == nil && resp.StatusCode == http.StatusOK && strings.HasPrefix(string(resp.Body), "Barograph")
 }
 
@@ -333,7 +337,7 @@ func (c *clusterClient) follow(ctx context.Context, look func(*cluster.Status, e
 			return nil
 		case err == nil:
 			heard = time.Now()
-		case heard.IsZero() || errors.As(err, new(deniedError)) || !c.watch && time.Since(heard) > patientFor:
+		case heard.IsZero() || isDenied(err) || !c.watch && time.Since(heard) > patientFor:
 			return err
 		}
 		if end, err := look(&st, err); end || err != nil {

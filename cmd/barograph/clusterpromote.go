@@ -139,7 +139,7 @@ func (c *clusterClient) awaitRole(ctx context.Context, reached func(*cluster.Sta
 		err := c.do(ctx, http.MethodGet, "status/nodes", nil, &st)
 		if err == nil {
 			heard = time.Now()
-		} else if errors.As(err, new(deniedError)) || time.Since(heard) > patientFor {
+		} else if isDenied(err) || time.Since(heard) > patientFor {
 			return nil, fmt.Errorf("the request was accepted, but its outcome is unknown: %w", err)
 		}
 

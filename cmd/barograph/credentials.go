@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/prometheus/common/config"
+
+	"github.com/barograph-db/barograph/storage/httpretry"
 )
 
 // The environment variables of the client commands. Flags take precedence.
@@ -80,5 +82,5 @@ func (t *target) credentialsRemedy(source string) string {
 	return fmt.Sprintf("set %s, %s, or %s and %s", env.token, env.tokenFile, env.user, env.password)
 }
 
-// deniedError is a response for which apiclient.Denied is true.
-type deniedError struct{ error }
+// isDenied reports whether the server would refuse the same credentials again.
+func isDenied(err error) bool { return httpretry.Classify(err) == httpretry.Denied }

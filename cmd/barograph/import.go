@@ -17,6 +17,8 @@ import (
 
 	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
 	"github.com/barograph-db/barograph/ingest/bulk"
+	"github.com/barograph-db/barograph/storage/coverage"
+	"github.com/barograph-db/barograph/storage/httpretry"
 	"github.com/barograph-db/barograph/storage/textfile"
 )
 
@@ -150,7 +152,7 @@ func (u upload) send(client *apiclient.Client, req *http.Request) (*apiclient.Re
 	if u.inParts {
 		return sendInParts(client, req)
 	}
-	resp, err := client.Send(req, apiclient.Limits{Timeout: apiclient.NoTimeout})
+	resp, err := client.Caller(coverage.Command, httpretry.Once()).Send(req, apiclient.Limits{Timeout: apiclient.NoTimeout})
 	if exceedsProxyLimit(resp) {
 		return nil, errProxyLimit
 	}

@@ -16,6 +16,8 @@ import (
 
 	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
 	"github.com/barograph-db/barograph/cmd/barograph/dirimport"
+	"github.com/barograph-db/barograph/storage/coverage"
+	"github.com/barograph-db/barograph/storage/httpretry"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -176,22 +178,20 @@ func importServer(node *rulesNode) dirimport.Server {
 		URL: node.client.URL, Client: node.client.HTTP,
 		Write: func(ctx context.Context, request dirimport.WriteRequest) error {
 			err := node.send(ctx, request)
-			if lasting, ok := errors.AsType[lastingError](err); ok && lasting.status == http.StatusBadRequest {
+			if httpretry.Status(err) == http.StatusBadRequest {
 				return dirimport.RefusedError{Err: err}
 			}
 			return err
 		},
 		LabelValues: func(ctx context.Context, name, selector string) (all []string, _ error) {
 			var values model.LabelValues
-			err := node.try(ctx, func(ctx context.Context) (err error) {
-				values, _, _, err = node.api.LabelValues(ctx, name, []string{selector}, time.Time{}, time.Time{})
-				if refused, ok := errors.AsType[*v1.Error](err); ok && (refused.Type == v1.ErrClient || refused.Type == v1.ErrBadData) &&
-					!strings.HasSuffix(refused.Msg, fmt.Sprint(http.StatusTooManyRequests)) {
-					return lastingError{error: apiclient.WithDetail(err)}
-				}
-				return apiclient.WithDetail(err)
+
+			// The values that the server has left are as good a guide to its spelling as all of them.
+			_, err := node.client.Caller(coverage.PartialQuery, node.budget("")).Query(ctx, func(api v1.API) (warnings v1.Warnings, err error) {
+				values, warnings, _, err = api.LabelValues(ctx, name, []string{selector}, time.Time{}, time.Time{})
+				return warnings, apiclient.WithDetail(err)
 			})
-			if errors.As(err, new(lastingError)) {
+			if httpretry.Status(err) != 0 && !httpretry.Temporary(err) {
 				return nil, dirimport.RefusedError{Err: err}
 			}
 			for _, v := range values {

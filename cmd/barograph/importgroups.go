@@ -25,6 +25,7 @@ import (
 
 	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
 	"github.com/barograph-db/barograph/ingest/intake"
+	"github.com/barograph-db/barograph/storage/httpretry"
 	"github.com/barograph-db/barograph/storage/textfile"
 )
 
@@ -114,7 +115,7 @@ func importGroups(s streams, t *target, text []byte) error {
 			pushed++
 		case errors.Is(err, errPushedSince):
 			newer++
-		case errors.As(err, new(deniedError)):
+		case isDenied(err):
 			return fmt.Errorf("import: %w", err)
 		default:
 			failed++
@@ -144,7 +145,7 @@ func (g savedGroup) push(ctx context.Context, client *apiclient.Client, dropped 
 	}
 
 	request := apiclient.Request{Method: http.MethodPut, Path: strings.Join(g.path(), "/"), Query: g.times, Body: &body, ContentType: string(format)}
-	resp, err := client.Do(ctx, request, apiclient.Limits{})
+	resp, err := client.Caller(apiclient.NoSamples, httpretry.Once()).Do(ctx, request, apiclient.Limits{})
 	if resp == nil { // Otherwise the status is enough, even if the body could not be read.
 		return err
 	}
@@ -155,11 +156,7 @@ func (g savedGroup) push(ctx context.Context, client *apiclient.Client, dropped 
 	case http.StatusConflict:
 		return errPushedSince
 	}
-	err = fmt.Errorf("the server answered %s: %s", resp.Status, resp.Text())
-	if apiclient.Denied(resp.StatusCode) {
-		return deniedError{err}
-	}
-	return err
+	return httpretry.WithStatus(fmt.Errorf("the server answered %s: %s", resp.Status, resp.Text()), resp.StatusCode, resp.Header)
 }
 
 // path returns the segments of the group's URL. All values are in base64, the only encoding that keeps any value intact:

@@ -17,6 +17,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/textimport"
 	"github.com/barograph-db/barograph/storage/backoff"
 	"github.com/barograph-db/barograph/storage/envelope"
+	"github.com/barograph-db/barograph/storage/httpretry"
 	"github.com/barograph-db/barograph/storage/textfile"
 )
 
@@ -82,25 +83,27 @@ func sendInParts(client *apiclient.Client, req *http.Request) (*apiclient.Respon
 
 // sendPart waits out an overload for a while, as a node does within a single request.
 func sendPart(client *apiclient.Client, whole *http.Request, part textimport.Part) (*apiclient.Response, error) {
-	const maxAttempts = 120
 	format := upload{format: "text"}
 	if part.OpenMetrics {
 		format.format = "openmetrics"
 	}
 
 	body := bytes.Clone(part.Text) // The transport may go on reading it after the response.
-	for attempt := 1; ; attempt++ {
-		req := whole.Clone(whole.Context())
-		req.Body, req.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
-		req.Header.Set("Content-Type", format.contentType())
-		req.Header.Del("Content-Encoding")
+	req := whole.Clone(whole.Context())
+	req.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(body)), nil }
+	req.Body, req.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
+	req.Header.Set("Content-Type", format.contentType())
+	req.Header.Del("Content-Encoding")
+	apiclient.MarkIdempotent(req) // The URL has the time of the samples that have none.
 
-		resp, err := client.Send(req, apiclient.Limits{Timeout: apiclient.NoTimeout})
-		isBusy := err == nil && (resp.StatusCode == http.StatusTooManyRequests || resp.StatusCode == http.StatusServiceUnavailable)
-		if !isBusy || attempt == maxAttempts || !backoff.Sleep(req.Context(), time.Second) {
-			return resp, err
-		}
+	retries := httpretry.Budget{
+		Attempts: 120, Delays: backoff.Policy{Initial: time.Second, Max: time.Second},
+		GivesUp: func(_ int, err error) bool {
+			class := httpretry.Classify(err)
+			return class != httpretry.Throttled && class != httpretry.Unavailable
+		},
 	}
+	return client.Caller(apiclient.NoSamples, retries).Send(req, apiclient.Limits{Timeout: apiclient.NoTimeout})
 }
 
 // add adds the counts of the next part.

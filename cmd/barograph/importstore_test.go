@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	v1 "github.com/prometheus/client_golang/api/prometheus/v1"
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/prompb"
 	writev2 "github.com/prometheus/prometheus/prompb/io/prometheus/write/v2"
@@ -87,12 +88,14 @@ func TestImportDataDirectory(t *testing.T) {
 			require.Contains(t, out, "metric", q)
 			answers = append(answers, out)
 		}
-		client, err := newRulesNode(&target{url: p.url})
+		node, err := newRulesNode(&target{url: p.url})
 		require.NoError(t, err)
-		metadata, err := client.api.Metadata(t.Context(), "started_total", "")
+		client, err := node.client.Prometheus()
+		require.NoError(t, err)
+		metadata, err := v1.NewAPI(client).Metadata(t.Context(), "started_total", "")
 		require.NoError(t, err)
 		require.Len(t, metadata["started_total"], 1)
-		exemplars, err := client.api.QueryExemplars(t.Context(), "started_total", time.UnixMilli(now-1), time.UnixMilli(now+1))
+		exemplars, err := v1.NewAPI(client).QueryExemplars(t.Context(), "started_total", time.UnixMilli(now-1), time.UnixMilli(now+1))
 		require.NoError(t, err)
 		require.Len(t, exemplars, 1)
 		return append(answers, fmt.Sprint(metadata, exemplars))

@@ -18,6 +18,7 @@ import (
 
 	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
 	"github.com/barograph-db/barograph/storage/coverage"
+	"github.com/barograph-db/barograph/storage/httpretry"
 )
 
 // queryParams has the parameters that all query commands share.
@@ -106,22 +107,26 @@ func (q *queryParams) ask(s streams, when v1.Range, send func(context.Context, v
 	defer cancel()
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt)
 	defer stop()
-	value, warnings, infos, err := send(ctx, v1.NewAPI(client))
-	for _, w := range warnings {
-		fmt.Fprintf(s.err, "barograph: warning: %s\n", escape(w))
-	}
-	for _, i := range infos {
-		fmt.Fprintf(s.err, "barograph: note: %s\n", escape(i))
-	}
-	if err != nil {
-		text, ok := stringResult(kept.Body())
-		if !ok {
-			return fmt.Errorf("query: %w", apiclient.WithDetail(err))
+
+	var value model.Value
+	covered, err := node.Caller(coverage.PartialQuery, httpretry.Once()).Read(ctx, func() (coverage.Coverage, error) {
+		result, warnings, infos, err := send(ctx, v1.NewAPI(client))
+		printAnnotations(s.err, warnings, infos)
+		value = result
+		if err != nil {
+			text, ok := stringResult(kept.Body())
+			if !ok {
+				return coverage.Coverage{}, apiclient.WithDetail(err)
+			}
+			value = text
 		}
-		value = text
-	}
-	if err := warnIfIncomplete(s.err, kept, warnings); err != nil {
+		return kept.Coverage(warnings)
+	})
+	if err != nil {
 		return fmt.Errorf("query: %w", err)
+	}
+	if !covered.Complete() { // The warnings have the details.
+		fmt.Fprintf(s.err, "barograph: warning: the result may be incomplete (%s)\n", causesText(covered))
 	}
 
 	if q.plan {
@@ -136,13 +141,13 @@ func (q *queryParams) ask(s streams, when v1.Range, send func(context.Context, v
 	return printValue(s.out, value, q.format)
 }
 
-// warnIfIncomplete names the causes for which the last response lacks samples. Its warnings have the details.
-func warnIfIncomplete(w io.Writer, last *apiclient.Recorder, warnings []string) error {
-	covered, err := last.Coverage(warnings)
-	if err == nil && !covered.Complete() {
-		fmt.Fprintf(w, "barograph: warning: the result may be incomplete (%s)\n", causesText(covered))
+func printAnnotations(w io.Writer, warnings, infos []string) {
+	for _, text := range warnings {
+		fmt.Fprintf(w, "barograph: warning: %s\n", escape(text))
 	}
-	return err
+	for _, text := range infos {
+		fmt.Fprintf(w, "barograph: note: %s\n", escape(text))
+	}
 }
 
 // causesText lists the distinct causes of a coverage.

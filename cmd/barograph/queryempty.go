@@ -12,6 +12,8 @@ import (
 	"github.com/prometheus/common/model"
 
 	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
+	"github.com/barograph-db/barograph/storage/coverage"
+	"github.com/barograph-db/barograph/storage/httpretry"
 )
 
 func isEmpty(v model.Value) bool {
@@ -46,7 +48,8 @@ func emptyReasons(ctx context.Context, client *apiclient.Client, expr string, wh
 		form.Set("step", fmt.Sprint(when.Step.Seconds()))
 	}
 	request := apiclient.Form(http.MethodPost, "/api/v1/status/empty", form)
-	resp, err := client.Do(ctx, request, apiclient.Limits{Timeout: apiclient.NoTimeout, MaxBytes: maxResponseBytes})
+	caller := client.Caller(coverage.PartialQuery, httpretry.Once())
+	resp, err := caller.Do(ctx, request, apiclient.Limits{Timeout: apiclient.NoTimeout, MaxBytes: maxResponseBytes})
 	if err != nil {
 		return nil
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/ruler"
 	"github.com/barograph-db/barograph/ruler/rules"
+	"github.com/barograph-db/barograph/storage/httpretry"
 )
 
 // rulesClient sends requests to a node's rule API.
@@ -111,7 +112,7 @@ func (c *rulesClient) do(method string, body []byte, path ...string) (answer []b
 		request.ContentType = "application/yaml"
 	}
 
-	resp, err := client.Do(context.Background(), request, apiclient.Limits{MaxBytes: maxRules})
+	resp, err := client.Caller(apiclient.NoSamples, httpretry.Once()).Do(context.Background(), request, apiclient.Limits{MaxBytes: maxRules})
 	if err != nil {
 		return nil, false, err
 	}

@@ -3,7 +3,6 @@ package main
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"sync/atomic"
@@ -19,14 +18,14 @@ import (
 	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
 	"github.com/barograph-db/barograph/ingest/intake"
 	"github.com/barograph-db/barograph/storage/backoff"
+	"github.com/barograph-db/barograph/storage/httpretry"
 )
 
 // rulesNode is the server that rules are evaluated against. It is read by queries, and written to by remote
 // write. Temporary errors are retried.
 type rulesNode struct {
-	api    v1.API
-	client *apiclient.Client
-	wait   time.Duration // before the first retry; it doubles with each one
+	client  *apiclient.Client
+	retries httpretry.Budget
 	// retrying, if set, is told of each error that is retried.
 	retrying func(error)
 
@@ -39,38 +38,17 @@ func newRulesNode(t *target) (*rulesNode, error) {
 	if err != nil {
 		return nil, err
 	}
-	queries, err := client.Prometheus()
-	if err != nil {
-		return nil, fmt.Errorf("--url: %w", err)
+	retries := httpretry.Budget{Attempts: 5, Delays: backoff.Policy{Initial: time.Second, Max: 8 * time.Second}}
+	return &rulesNode{client: client, retries: retries}, nil
+}
+
+// budget returns the retries of a request. The notice of a retry begins with the prefix.
+func (n *rulesNode) budget(prefix string) httpretry.Budget {
+	retries := n.retries
+	if n.retrying != nil {
+		retries.Retrying = func(_ int, _ time.Duration, err error) { n.retrying(fmt.Errorf("%s%w", prefix, err)) }
 	}
-	return &rulesNode{api: v1.NewAPI(queries), client: client, wait: time.Second}, nil
-}
-
-// lastingError is an error that would occur again.
-type lastingError struct {
-	error
-	status int // of the response to a write, if there was one
-}
-
-// Unwrap returns the cause.
-func (e lastingError) Unwrap() error { return e.error }
-
-// trials is the most attempts at a request.
-const trials = 5
-
-// try calls do until it succeeds, fails permanently, or has failed too often.
-func (n *rulesNode) try(ctx context.Context, do func(context.Context) error) error {
-	delays := backoff.Policy{Initial: n.wait, Max: n.wait << trials}
-	attempt := func() error { return do(ctx) }
-	return backoff.Retry(ctx, attempt, func(failures int, err error) (time.Duration, error) {
-		if errors.As(err, new(lastingError)) || failures == trials {
-			return 0, err
-		}
-		if n.retrying != nil && ctx.Err() == nil {
-			n.retrying(err)
-		}
-		return delays.Delay(failures), nil
-	})
+	return retries
 }
 
 // serverConfig is what a backfill needs of the server's configuration.
@@ -84,19 +62,12 @@ type serverConfig struct {
 	RemoteWrite  []yaml.Node `yaml:"remote_write"`
 }
 
-// config returns the server's configuration. The error wraps a deniedError if the user may not read it.
+// config returns the server's configuration.
 func (n *rulesNode) config(ctx context.Context) (*serverConfig, error) {
 	var config v1.ConfigResult
-	err := n.try(ctx, func(ctx context.Context) (err error) {
-		config, err = n.api.Config(ctx)
-		if apiclient.IsDenied(err) {
-			return lastingError{error: deniedError{apiclient.WithDetail(err)}}
-		}
-		var refused *v1.Error
-		if errors.As(err, &refused) && refused.Type == v1.ErrClient {
-			return lastingError{error: apiclient.WithDetail(err)}
-		}
-		return apiclient.WithDetail(err)
+	_, err := n.client.Caller(apiclient.NoSamples, n.budget("")).Query(ctx, func(api v1.API) (_ v1.Warnings, err error) {
+		config, err = api.Config(ctx)
+		return nil, apiclient.WithDetail(err)
 	})
 
 	var c serverConfig
@@ -144,26 +115,22 @@ func (n *rulesNode) send(ctx context.Context, request writeRequest) error {
 	if err != nil {
 		return err
 	}
-	body = s2.EncodeSnappy(nil, body)
-	return n.try(ctx, func(ctx context.Context) error { return n.post(ctx, header, body) })
+	return n.post(ctx, header, s2.EncodeSnappy(nil, body))
 }
 
 func (n *rulesNode) post(ctx context.Context, header http.Header, body []byte) error {
-	request := apiclient.Request{Method: http.MethodPost, Path: "/api/v1/write", Header: header, Body: bytes.NewReader(body)}
-	resp, err := n.client.Do(ctx, request, apiclient.Limits{})
+	request := apiclient.Request{Method: http.MethodPost, Path: "/api/v1/write", Header: header, Body: bytes.NewReader(body), Idempotent: true}
+	resp, err := n.client.Caller(apiclient.NoSamples, n.budget("write: ")).Do(ctx, request, apiclient.Limits{})
 	if err != nil {
 		return fmt.Errorf("write: %w", err)
 	}
-	if resp.OK() || resp.StatusCode == http.StatusBadRequest { // Such a request is not sent again.
+
+	if resp.OK() || resp.StatusCode == http.StatusBadRequest { // The valid part of such a request is stored.
 		n.droppedSamples.Add(droppedCount(resp.Header, intake.SamplesDroppedHeader))
 		n.droppedExemplars.Add(droppedCount(resp.Header, intake.ExemplarsDroppedHeader))
 	}
-	if resp.OK() {
-		return nil
+	if err := resp.Err(); err != nil {
+		return fmt.Errorf("write: %w", err)
 	}
-	err = fmt.Errorf("write: the server answered %s: %s", resp.Status, resp.Text())
-	if resp.StatusCode/100 == 4 && resp.StatusCode != http.StatusTooManyRequests {
-		return lastingError{err, resp.StatusCode}
-	}
-	return err
+	return nil
 }

@@ -9,7 +9,6 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -17,10 +16,11 @@ import (
 
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/storage/envelope"
+	"github.com/barograph-db/barograph/storage/httpretry"
 )
 
 // ErrUnsupported is returned if the server has no endpoint for chunks, or some nodes of its cluster run an older release.
-var ErrUnsupported = errors.New("the server does not accept chunks; all its nodes must run Barograph 0.3.0 or later")
+var ErrUnsupported = httpretry.Permanent(errors.New("the server does not accept chunks; all its nodes must run Barograph 0.3.0 or later"))
 
 const (
 	// maxResponseBytes is how much of a response is read.
@@ -93,10 +93,10 @@ func call[T any](c *http.Client, req *http.Request) (data T, _ error) {
 	if json.Unmarshal(body, &r) != nil {
 		r = envelope.Of[*T]{}
 	}
-	failure := &statusError{status: resp.StatusCode, text: r.Error}
+	text := r.Error
 	switch status := resp.StatusCode; {
 	case resp.Request != nil && resp.Request.Method != req.Method:
-		failure.text = "the request was redirected to " + resp.Request.URL.Redacted() + " without its body"
+		text = "the request was redirected to " + resp.Request.URL.Redacted() + " without its body"
 	case r.Data != nil && (status == http.StatusOK || status == http.StatusBadRequest):
 		return *r.Data, nil
 	case status == http.StatusNotImplemented && r.Error != "":
@@ -104,23 +104,14 @@ func call[T any](c *http.Client, req *http.Request) (data T, _ error) {
 	case status == http.StatusOK, status == http.StatusNotFound, status == http.StatusMethodNotAllowed, status == http.StatusNotImplemented:
 		return data, ErrUnsupported
 	case r.Error == "":
-		failure.text = string(body)
+		text = string(body)
 	}
-	if seconds, err := strconv.ParseUint(resp.Header.Get("Retry-After"), 10, 16); err == nil {
-		failure.retryAfter = time.Duration(seconds) * time.Second
-	}
-	return data, failure
+	return data, refusal(resp.StatusCode, resp.Header, text)
 }
 
-// statusError is a response that rejects a whole request.
-type statusError struct {
-	status     int
-	text       string
-	retryAfter time.Duration
-}
-
-func (e *statusError) Error() string {
-	return fmt.Sprintf("the server responded with %d %s: %s", e.status, http.StatusText(e.status), printable(e.text))
+// refusal returns the error for a response that rejects a whole request.
+func refusal(status int, header http.Header, text string) error {
+	return httpretry.WithStatus(fmt.Errorf("the server responded with %d %s: %s", status, http.StatusText(status), printable(text)), status, header)
 }
 
 // printable shortens a text from a server, and replaces the characters that a terminal would interpret.

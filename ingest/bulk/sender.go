@@ -3,7 +3,6 @@ package bulk
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"math"
@@ -16,6 +15,7 @@ import (
 	"github.com/barograph-db/barograph/storage/backoff"
 	"github.com/barograph-db/barograph/storage/bundle"
 	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/httpretry"
 )
 
 const (
@@ -25,8 +25,6 @@ const (
 	maxLabelBytes = 2 << 20
 	// minContent is the size below which a Sender splits a bundle only after the server has rejected it.
 	minContent = 16 << 10
-	// maxRetryAfter limits the delay that a server may ask for.
-	maxRetryAfter = time.Minute
 )
 
 var retryBackoff = backoff.Policy{Initial: 250 * time.Millisecond, Max: 10 * time.Second, Jitter: 0.25}
@@ -157,7 +155,7 @@ func (s *Sender) send(w *bundle.Writer, all []chunk.Series) error {
 			s.count(result)
 			return nil
 		}
-		if e, ok := errors.AsType[*statusError](err); !ok || e.status != http.StatusRequestEntityTooLarge {
+		if httpretry.Classify(err) != httpretry.TooLarge {
 			return err
 		}
 		s.mu.Lock()
@@ -187,53 +185,34 @@ func (s *Sender) full(content int64) bool {
 }
 
 // post sends a bundle, and retries after temporary failures.
-func (s *Sender) post(body []byte) (Result, error) {
+func (s *Sender) post(body []byte) (result Result, _ error) {
 	if most := s.client.maxBody.Load(); most > 0 && int64(len(body)) > most {
-		return Result{}, &statusError{status: http.StatusRequestEntityTooLarge, text: fmt.Sprintf("the limit is %d bytes", most)}
+		return Result{}, refusal(http.StatusRequestEntityTooLarge, nil, fmt.Sprintf("the limit is %d bytes", most))
 	}
-	var deadline time.Time
-	for failures := 1; ; failures++ {
-		result, err := s.client.post(s.ctx, body)
-		if err == nil || s.ctx.Err() != nil {
-			return result, err
-		}
-		wait, ok := retryDelay(err, failures)
-		if !ok {
-			return result, fmt.Errorf("send chunks: %w", err)
-		}
-		if failures == 1 {
-			deadline = time.Now().Add(s.opts.RetryTimeout)
-		}
-		if !time.Now().Before(deadline) {
-			return result, fmt.Errorf("send chunks: giving up after %d attempts: %w", failures, err)
-		}
-		if s.opts.Retrying != nil {
-			s.mu.Lock()
-			s.opts.Retrying(err)
-			s.mu.Unlock()
-		}
-		if !backoff.Sleep(s.ctx, min(wait, time.Until(deadline))) {
-			return result, context.Cause(s.ctx)
-		}
+
+	retries := httpretry.Budget{Timeout: s.opts.RetryTimeout, Delays: retryBackoff, Retrying: s.retrying}
+	err := retries.Do(s.ctx, func() (err error) {
+		result, err = s.client.post(s.ctx, body)
+		return err
+	})
+	if err != nil && s.ctx.Err() == nil {
+		err = fmt.Errorf("send chunks: %w", err)
+	}
+	return result, err
+}
+
+func (s *Sender) retrying(_ int, _ time.Duration, err error) {
+	if s.opts.Retrying != nil {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.opts.Retrying(err)
 	}
 }
 
 // Temporary reports whether a request that has failed with err may succeed when it is repeated.
-func Temporary(err error) bool {
-	_, ok := retryDelay(err, 1)
-	return ok
-}
-
-// retryDelay returns how long to wait before the next attempt, or false if it would fail in the same way.
-func retryDelay(err error, failures int) (time.Duration, bool) {
-	wait := retryBackoff.Delay(failures)
-	if e, ok := errors.AsType[*statusError](err); ok {
-		temporary := e.status >= 500 || e.status == http.StatusTooManyRequests || e.status == http.StatusRequestTimeout
-		return max(wait, min(e.retryAfter, maxRetryAfter)), temporary
-	}
-	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
-	return wait, !untrusted && !errors.Is(err, ErrUnsupported)
-}
+//
+// Deprecated: Use httpretry.Temporary.
+func Temporary(err error) bool { return httpretry.Temporary(err) }
 
 // reject counts chunks that are not sent.
 func (s *Sender) reject(why ingest.Reason, chunks []chunk.Chunk, first string) {

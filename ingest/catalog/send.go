@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/storage/backoff"
+	"github.com/barograph-db/barograph/storage/httpretry"
 )
 
 // Path is where a node imports a catalog, below its URL.
@@ -92,19 +93,19 @@ func Send(ctx context.Context, c *http.Client, base *url.URL, cat *Catalog) (Add
 	var all Added
 	for batch := range cat.batches() {
 		body := batch.Encode()
-		for attempt := 1; ; attempt++ {
-			added, temporary, err := post(ctx, c, base.JoinPath(Path), body)
-			if err == nil {
-				if len(batch.Alerting) > 0 && added.Alerting == (Counts{}) {
-					added.rejectAlerting(len(batch.Alerting), errors.New("the server has no built-in Alertmanager; upgrade it"))
-				}
-				all.Merge(added)
-				break
-			}
-			if !temporary || attempt == maxAttempts || !backoff.Sleep(ctx, retryBackoff.Delay(attempt)) {
-				return all, fmt.Errorf("import rule groups, pushed groups and metadata: %w", err)
-			}
+		var added Added
+		err := httpretry.Budget{Attempts: maxAttempts, Delays: retryBackoff}.Do(ctx, func() (err error) {
+			added, err = post(ctx, c, base.JoinPath(Path), body)
+			return err
+		})
+		if err != nil {
+			return all, fmt.Errorf("import rule groups, pushed groups and metadata: %w", err)
 		}
+
+		if len(batch.Alerting) > 0 && added.Alerting == (Counts{}) {
+			added.rejectAlerting(len(batch.Alerting), errors.New("the server has no built-in Alertmanager; upgrade it"))
+		}
+		all.Merge(added)
 	}
 	return all, nil
 }
@@ -160,31 +161,31 @@ func split[T any](all []T, maxLen int, size func(T) int) iter.Seq[[]T] {
 	}
 }
 
-func post(ctx context.Context, c *http.Client, to *url.URL, body []byte) (added Added, temporary bool, err error) {
+func post(ctx context.Context, c *http.Client, to *url.URL, body []byte) (added Added, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, to.String(), bytes.NewReader(body))
 	if err != nil {
-		return added, false, err
+		return added, httpretry.Permanent(err)
 	}
 	req.Header.Set("Content-Type", "application/octet-stream")
 	resp, err := c.Do(req)
 	if err != nil {
-		return added, true, err
+		return added, err
 	}
 	defer resp.Body.Close()
 	text, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes))
 	switch status := resp.StatusCode; {
 	case err != nil:
-		return added, true, err
+		return added, err
 	case status == http.StatusNotFound || status == http.StatusMethodNotAllowed:
-		return added, false, ErrUnsupported
+		return added, httpretry.Permanent(ErrUnsupported)
 	case status != http.StatusOK:
-		temporary = status == http.StatusTooManyRequests || status >= http.StatusInternalServerError
-		return added, temporary, fmt.Errorf("%d %s: %.500q", status, http.StatusText(status), strings.TrimSpace(string(text)))
+		err := fmt.Errorf("%d %s: %.500q", status, http.StatusText(status), strings.TrimSpace(string(text)))
+		return added, httpretry.WithStatus(err, status, resp.Header)
 	}
 	if err := json.Unmarshal(text, &added); err != nil {
-		return Added{}, false, fmt.Errorf("read the response: %w", err)
+		return Added{}, httpretry.Permanent(fmt.Errorf("read the response: %w", err))
 	}
-	return added, false, nil
+	return added, nil
 }

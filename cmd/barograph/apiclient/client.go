@@ -79,7 +79,7 @@ func (c *Client) Do(ctx context.Context, r Request, limits Limits) (*Response, e
 	return c.Send(req, limits)
 }
 
-// Send sends a request once, and reads the response. No status is an error.
+// Send sends a request once, and reads the response. No status is an error. It is one attempt of a Caller.
 //
 // If the server cannot be reached, the response is nil, and the error names the URL. If the body cannot be read to its end, Send
 // returns both the error and what it has of the response.

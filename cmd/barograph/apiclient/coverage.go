@@ -10,11 +10,13 @@ import (
 	"github.com/prometheus/client_golang/api"
 
 	"github.com/barograph-db/barograph/storage/coverage"
+	"github.com/barograph-db/barograph/storage/httpretry"
 )
 
 // Recorder keeps the last response, of which Prometheus' library returns only a part. It is not safe for concurrent use.
 type Recorder struct {
 	api.Client
+	status int
 	header http.Header
 	body   []byte
 }
@@ -22,9 +24,9 @@ type Recorder struct {
 // Do sends a request.
 func (r *Recorder) Do(ctx context.Context, req *http.Request) (*http.Response, []byte, error) {
 	resp, body, err := r.Client.Do(ctx, req)
-	r.header, r.body = nil, body
+	r.status, r.header, r.body = 0, nil, body
 	if resp != nil {
-		r.header = resp.Header
+		r.status, r.header = resp.StatusCode, resp.Header
 	}
 	return resp, body, err
 }
@@ -54,20 +56,39 @@ func CoverageOf(header http.Header, body []byte) (coverage.Coverage, error) {
 	return coverage.FromResponse(header, fields.Coverage, fields.Warnings)
 }
 
+// CommandPolicy returns the policy of a command with the flag --allow-missing.
+func CommandPolicy(allowMissing bool) coverage.Policy {
+	if allowMissing {
+		return coverage.AllowMissing
+	}
+	return coverage.Command
+}
+
 // CheckCoverage returns an error if a command with the flag --allow-missing must not store a result.
 func CheckCoverage(covered coverage.Coverage, allowMissing bool) error {
-	policy := coverage.Command
-	if allowMissing {
-		policy = coverage.AllowMissing
-	}
+	return checkCoverage(CommandPolicy(allowMissing), covered)
+}
+
+func checkCoverage(policy coverage.Policy, covered coverage.Coverage) error {
 	refusal := policy.Check(covered)
 	if refusal == nil {
 		return nil
 	}
+	return httpretry.Permanent(incompleteError{refusal: refusal, isAllowable: coverage.AllowMissing.Check(covered) == nil})
+}
 
-	text := strings.Join(strings.Fields(refusal.Error()), " ")
-	if coverage.AllowMissing.Check(covered) == nil {
+// incompleteError words a *coverage.Error for the user of a command.
+type incompleteError struct {
+	refusal     error
+	isAllowable bool
+}
+
+func (e incompleteError) Unwrap() error { return e.refusal }
+
+func (e incompleteError) Error() string {
+	text := "the server lacks samples: " + strings.Join(strings.Fields(e.refusal.Error()), " ")
+	if e.isAllowable {
 		text += "; add --allow-missing to use the remaining ones"
 	}
-	return fmt.Errorf("the server lacks samples: %s", text)
+	return text
 }

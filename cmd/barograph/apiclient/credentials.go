@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/common/config"
 
 	"github.com/barograph-db/barograph/storage/excerpt"
+	"github.com/barograph-db/barograph/storage/httpretry"
 )
 
 const (
@@ -65,9 +66,7 @@ func sameServer(server, u *url.URL) bool {
 }
 
 // Denied reports whether a status means that the same credentials would be refused again.
-func Denied(status int) bool {
-	return status == http.StatusUnauthorized || status == http.StatusForbidden
-}
+func Denied(status int) bool { return httpretry.ClassOf(status) == httpretry.Denied }
 
 // explainDenial replaces the body of a response by one line of text with the server's reason and the remedy. The commands
 // read responses through several libraries, and all of them show such a body.

@@ -4,6 +4,9 @@
 // API. It sends credentials only to that server, and not to one that it is redirected to. The body of a response with the status 401
 // or 403 is replaced by one line with the reason and the remedy, so that every command reports a denial in the same way.
 //
-// The package reads neither flags nor the environment: the command chooses the credentials. It does not retry requests, and leaves
-// the meaning of a status to the caller. A Client is safe for concurrent use.
+// Commands send their requests through a Caller, for which they name a coverage.Policy and a budget of retries. Package httpretry
+// classifies the failures. Only reads, and writes that are marked as idempotent, are retried.
+//
+// The package reads neither flags nor the environment: the command chooses the credentials. Clients and Callers are safe for
+// concurrent use.
 package apiclient

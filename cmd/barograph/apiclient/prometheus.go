@@ -21,11 +21,15 @@ const maxDetailBytes = 500
 // Prometheus returns a client for Prometheus' library of the query API, which decodes results itself. Only the context limits its
 // requests.
 func (c *Client) Prometheus() (api.Client, error) {
-	client, err := api.NewClient(api.Config{Address: c.URL.String(), RoundTripper: c.HTTP.Transport})
+	client, err := api.NewClient(c.prometheusConfig())
 	if err != nil {
 		return nil, err
 	}
 	return prometheusClient{client}, nil
+}
+
+func (c *Client) prometheusConfig() api.Config {
+	return api.Config{Address: c.URL.String(), RoundTripper: c.HTTP.Transport}
 }
 
 // prometheusClient stops Prometheus' library from repeating a POST as a GET after a 403, which it does because some proxies forbid
@@ -42,6 +46,8 @@ func (c prometheusClient) Do(ctx context.Context, req *http.Request) (*http.Resp
 }
 
 // IsDenied reports whether an error of Prometheus' library is a response with status 401 or 403.
+//
+// Deprecated: Use httpretry.Classify with the error of Caller.Query.
 func IsDenied(err error) bool {
 	refused, ok := errors.AsType[*v1.Error](err)
 	return ok && refused.Type == v1.ErrClient && (strings.HasSuffix(refused.Msg, " 401") || strings.HasSuffix(refused.Msg, " 403"))

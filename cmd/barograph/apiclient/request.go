@@ -25,6 +25,8 @@ type Request struct {
 	Body   io.Reader
 	// ContentType is sent in the header of that name, unless it is empty.
 	ContentType string
+	// Idempotent says that a write is safe to repeat.
+	Idempotent bool
 }
 
 // Form returns a request whose body has the given parameters.
@@ -49,5 +51,20 @@ func (r Request) Build(ctx context.Context, server *url.URL) (*http.Request, err
 	if r.ContentType != "" {
 		req.Header.Set("Content-Type", r.ContentType)
 	}
+	if r.Idempotent {
+		MarkIdempotent(req)
+	}
 	return req, nil
+}
+
+// idempotencyHeader marks a request that is safe to repeat, as in package net/http. Without a value, it is not sent.
+const idempotencyHeader = "Idempotency-Key"
+
+// MarkIdempotent says that a write is safe to repeat.
+func MarkIdempotent(req *http.Request) { req.Header[idempotencyHeader] = nil }
+
+// isRepeatable reports whether a request is safe to repeat, and its body can be read again.
+func isRepeatable(req *http.Request) bool {
+	_, isIdempotent := req.Header[idempotencyHeader]
+	return (req.Method == http.MethodGet || isIdempotent) && (req.Body == nil || req.GetBody != nil)
 }

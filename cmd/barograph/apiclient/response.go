@@ -2,10 +2,12 @@ package apiclient
 
 import (
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"strings"
 
 	"github.com/barograph-db/barograph/storage/envelope"
+	"github.com/barograph-db/barograph/storage/httpretry"
 )
 
 // Response is a response whose body has been read.
@@ -21,6 +23,14 @@ type Response struct {
 
 // OK reports whether the status is 2xx.
 func (r *Response) OK() bool { return r.StatusCode/100 == 2 }
+
+// Err returns nil for a success, and otherwise an error with the status and the server's text.
+func (r *Response) Err() error {
+	if r.OK() {
+		return nil
+	}
+	return httpretry.WithStatus(fmt.Errorf("the server answered %s: %s", r.Status, r.Text()), r.StatusCode, r.Header)
+}
 
 // Text returns the body without the white space around it.
 func (r *Response) Text() string { return strings.TrimSpace(string(r.Body)) }

@@ -23,6 +23,7 @@ import (
 	"github.com/barograph-db/barograph/storage/backoff"
 	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/excerpt"
+	"github.com/barograph-db/barograph/storage/httpretry"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -238,33 +239,37 @@ func (s *server) call(ctx context.Context, r request, data func(*decoder) error)
 	}
 
 	var e envelope
-	attempt := func() (err error) {
+	server := apiclient.Client{URL: s.URL, HTTP: s.Client}
+	retries := httpretry.Budget{Attempts: maxAttempts, Delays: retryBackoff, GivesUp: s.givesUp}
+	_, err := server.Caller(coverage.Command, retries).Read(ctx, func() (_ coverage.Coverage, err error) {
 		e, err = s.attempt(ctx, r, data)
-		return err
-	}
-	err := backoff.Retry(ctx, attempt, func(failures int, err error) (time.Duration, error) {
-		if !s.retries(failures, err) {
-			return 0, fmt.Errorf("ask %s at %s: %w", s.name, s.URL, err)
-		}
-		return retryBackoff.Delay(failures), nil
+		return e.coverage, err
 	})
-	if err != nil && ctx.Err() != nil {
+
+	refusal, isIncomplete := errors.AsType[*coverage.Error](err)
+	switch {
+	case err == nil:
+		return e, nil
+	case ctx.Err() != nil:
 		return e, ctx.Err()
+	case isIncomplete:
+		err = fmt.Errorf("the response may be incomplete: %s", shorten(refusal.Error()))
 	}
-	return e, err
+	return e, fmt.Errorf("ask %s at %s: %w", s.name, s.URL, err)
 }
 
-// retries reports whether a request is sent again after it has failed a number of times.
-func (s *server) retries(failures int, err error) bool {
+// givesUp is httpretry.Budget.GivesUp. A request that is too large is divided instead.
+func (s *server) givesUp(failures int, err error) bool {
 	if !errors.Is(err, errInternal) {
-		return errors.Is(err, errUnavailable) && failures < maxAttempts
+		return !errors.Is(err, errUnavailable)
 	}
 	if failures >= maxAttempts {
 		s.hasFailed.Store(true)
 	}
-	return failures < fewAttempts || !s.hasFailed.Load()
+	return failures >= fewAttempts && s.hasFailed.Load()
 }
 
+// attempt sends a request once. The coverage of the envelope includes that of the header.
 func (s *server) attempt(ctx context.Context, r request, data func(*decoder) error) (envelope, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -279,7 +284,7 @@ func (s *server) attempt(ctx context.Context, r request, data func(*decoder) err
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		return envelope{}, statusError(resp)
+		return envelope{}, refusalOf(resp)
 	}
 
 	body := &watchedReader{r: resp.Body}
@@ -287,7 +292,13 @@ func (s *server) attempt(ctx context.Context, r request, data func(*decoder) err
 	switch {
 	case err == nil:
 		_, _ = io.CopyN(io.Discard, body, maxErrorBytes) // A connection is reused only if the body was read to its end.
-		return e, e.incomplete(resp.Header)
+		if e.coverage, err = coverage.FromResponse(resp.Header, e.coverage, e.warnings); err != nil {
+			return e, err
+		}
+		if resp.Header.Get(coverage.Header) == "" && e.coverage.Complete() {
+			err = e.checkWarnings()
+		}
+		return e, err
 	case errors.Is(err, errTooLarge):
 		return e, err
 	case body.err != nil:
@@ -333,26 +344,26 @@ func connectionError(ctx context.Context, err error) error {
 	return fmt.Errorf("%w: %w", errUnavailable, err)
 }
 
-// statusError classifies a response whose status is not 200.
-func statusError(resp *http.Response) error {
+// refusalOf returns the error for a response whose status is not 200. It says what that means for the comparison.
+func refusalOf(resp *http.Response) error {
 	body, _, _ := apiclient.ReadAtMost(resp.Body, maxErrorBytes) // The status is enough.
 	reason := apiclient.ErrorText(body)
 
 	kind := errRefused
-	switch status := resp.StatusCode; {
-	case apiclient.Denied(status):
+	switch class := httpretry.ClassOf(resp.StatusCode); {
+	case class == httpretry.Denied:
 		kind = errDenied
 	case victoria.IsDenial(errors.New(reason)):
-	case status == http.StatusTooManyRequests || status == http.StatusBadGateway:
+	case class == httpretry.Throttled || class == httpretry.Unreachable:
 		kind = errUnavailable
-	case status == http.StatusGatewayTimeout || status == http.StatusRequestEntityTooLarge || limitText.MatchString(reason):
+	case class == httpretry.TimedOut || class == httpretry.TooLarge || limitText.MatchString(reason):
 		kind = errTooLarge
-	case status == http.StatusServiceUnavailable:
+	case class == httpretry.Unavailable:
 		kind = errUnavailable
-	case status == http.StatusInternalServerError:
+	case class == httpretry.Failed:
 		kind = errInternal
 	}
-	return fmt.Errorf("%w: status %d: %s", kind, resp.StatusCode, shorten(reason))
+	return httpretry.WithStatus(fmt.Errorf("%w: status %d: %s", kind, resp.StatusCode, shorten(reason)), resp.StatusCode, resp.Header)
 }
 
 // shorten makes one line of a server's message. It leaves out the middle of a long one, since the cause may follow the query.
@@ -361,20 +372,9 @@ func shorten(message string) string {
 	return excerpt.EndsRunes(line, maxErrorText/2, maxErrorText/2, " ... ")
 }
 
-// incomplete returns an error if the response may lack data.
-func (e envelope) incomplete(header http.Header) error {
-	covered, err := coverage.FromResponse(header, e.coverage, e.warnings)
-	if err != nil {
-		return err
-	}
-	if refusal := coverage.Command.Check(covered); refusal != nil {
-		return fmt.Errorf("the response may be incomplete: %s", shorten(refusal.Error()))
-	}
-	if header.Get(coverage.Header) != "" {
-		return nil
-	}
-
-	// Other servers report no coverage. Any of their warnings may be about missing data, except those of the query engine.
+// checkWarnings is for servers that report no coverage. Any of their warnings may be about missing data, except those of the query
+// engine.
+func (e envelope) checkWarnings() error {
 	if e.partial {
 		return errors.New("the response is partial")
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/storage/backoff"
 	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/httpretry"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -116,16 +117,7 @@ func (im *importer) prepare(ctx context.Context) ([]extent, error) {
 		return nil, err
 	}
 	client := bulk.NewClient(im.Server.URL, im.Server.Client)
-	target, err := client.Describe(ctx)
-	for n := 1; err != nil && bulk.Temporary(err) && n < describeAttempts && ctx.Err() == nil; n++ {
-		if n == 1 {
-			im.warn("%v; retrying", err)
-		}
-		if !backoff.Sleep(ctx, describeBackoff.Delay(n)) {
-			break
-		}
-		target, err = client.Describe(ctx)
-	}
+	target, err := im.describe(ctx, client)
 	switch {
 	case errors.Is(err, bulk.ErrUnsupported):
 		im.target = bulk.Target{Oldest: math.MinInt64, OldestRaw: math.MinInt64}
@@ -153,6 +145,20 @@ func (im *importer) prepare(ctx context.Context) ([]extent, error) {
 	}
 	im.warn("the server does not accept chunks, so the samples are sent by remote write, which is slower")
 	return all, nil
+}
+
+// describe asks the server which samples it accepts.
+func (im *importer) describe(ctx context.Context, client *bulk.Client) (target bulk.Target, _ error) {
+	retries := httpretry.Budget{Attempts: describeAttempts, Delays: describeBackoff, Retrying: func(failures int, _ time.Duration, err error) {
+		if failures == 1 {
+			im.warn("%v; retrying", err)
+		}
+	}}
+	err := retries.Do(ctx, func() (err error) {
+		target, err = client.Describe(ctx)
+		return err
+	})
+	return target, err
 }
 
 // applyRetention says what the server will drop or downsample, and returns the extents that it will keep.

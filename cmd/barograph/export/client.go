@@ -7,16 +7,16 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"strconv"
 	"time"
 
 	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
+	"github.com/barograph-db/barograph/cmd/barograph/internal/exportapi"
 	"github.com/barograph-db/barograph/querier/api"
-	"github.com/barograph-db/barograph/storage/backoff"
 	"github.com/barograph-db/barograph/storage/bundle"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/envelope"
+	"github.com/barograph-db/barograph/storage/httpretry"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -30,20 +30,18 @@ const (
 // client reads from the server.
 type client struct{ opts *Options }
 
-// statusError is a response with another status than 200.
-type statusError struct {
-	status int
-	text   string
+// caller returns a Caller that retries, and says so.
+func (c client) caller(policy coverage.Policy) apiclient.Caller {
+	return c.server().Caller(policy, httpretry.Budget{
+		Attempts: maxAttempts, Delays: c.opts.Retry,
+		Retrying: func(_ int, delay time.Duration, err error) {
+			fmt.Fprintf(c.opts.Out, "retrying in %s: %v\n", delay, err)
+		},
+	})
 }
 
-func (e *statusError) Error() string {
-	return fmt.Sprintf("the server responded with status %d: %s", e.status, e.text)
-}
-
-// hasStatus reports whether an error is a response with that status.
-func hasStatus(err error, status int) bool {
-	refusal, ok := errors.AsType[*statusError](err)
-	return ok && refusal.status == status
+func (c client) server() *apiclient.Client {
+	return &apiclient.Client{URL: c.opts.URL, HTTP: c.opts.Client}
 }
 
 // get sends a request once, and returns the whole response.
@@ -51,13 +49,13 @@ func (c client) get(ctx context.Context, path string, query url.Values) (http.He
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 
-	server := apiclient.Client{URL: c.opts.URL, HTTP: c.opts.Client}
-	resp, err := server.Do(ctx, apiclient.Request{Path: path, Query: query}, apiclient.Limits{Timeout: apiclient.NoTimeout, MaxBytes: bundle.MaxBytes})
+	resp, err := c.server().Do(ctx, apiclient.Request{Path: path, Query: query}, apiclient.Limits{Timeout: apiclient.NoTimeout, MaxBytes: bundle.MaxBytes})
 	switch {
 	case resp == nil:
 		return nil, nil, apiclient.WithoutURL(err)
 	case resp.StatusCode != http.StatusOK:
-		return nil, nil, &statusError{status: resp.StatusCode, text: fmt.Sprintf("%.500s", resp.Text())}
+		err := fmt.Errorf("the server responded with status %d: %.500s", resp.StatusCode, resp.Text())
+		return nil, nil, httpretry.WithStatus(err, resp.StatusCode, resp.Header)
 	case err != nil:
 		return nil, nil, fmt.Errorf("read the response: %w", err)
 	case resp.Truncated:
@@ -79,21 +77,6 @@ func (c client) getJSON(ctx context.Context, path string, query url.Values, data
 	return apiclient.CoverageOf(header, body)
 }
 
-// retry repeats a request until it succeeds, the server refuses it for good, or the attempts are used up.
-func (c client) retry(ctx context.Context, request func() error) error {
-	return backoff.Retry(ctx, request, func(failures int, err error) (time.Duration, error) {
-		refusal, ok := errors.AsType[*statusError](err)
-		permanent := ok && refusal.status < http.StatusInternalServerError && refusal.status != http.StatusTooManyRequests
-		if permanent || failures == maxAttempts {
-			return 0, err
-		}
-
-		delay := c.opts.Retry.Delay(failures)
-		fmt.Fprintf(c.opts.Out, "retrying in %s: %v\n", delay, err)
-		return delay, nil
-	})
-}
-
 // userStatus is what the server says about the user, and about its retention.
 type userStatus struct {
 	Name, Scope string
@@ -106,8 +89,10 @@ type userStatus struct {
 // user returns the status of the user. It does not retry, so that a wrong URL is reported at once.
 func (c client) user(ctx context.Context) (userStatus, error) {
 	var status userStatus
-	_, err := c.getJSON(ctx, "/api/v1/status/user", nil, &status)
-	if hasStatus(err, http.StatusNotFound) {
+	_, err := c.server().Caller(apiclient.NoSamples, httpretry.Once()).Read(ctx, func() (coverage.Coverage, error) {
+		return c.getJSON(ctx, "/api/v1/status/user", nil, &status)
+	})
+	if httpretry.Status(err) == http.StatusNotFound {
 		err = errors.New("this is not a Barograph node; check --url")
 	}
 	if err != nil {
@@ -127,12 +112,12 @@ func (c client) oldestDay(ctx context.Context, maxt int64) (_ int64, earlier cov
 	low, high := int64(earliestDay), series.Aligned(maxt, dayMillis).Mint/dayMillis
 	for low < high {
 		middle := low + (high-low)/2
-		query := url.Values{"end": {timeParameter((middle+1)*dayMillis - 1)}, "limit": {"1"}}
+		query := url.Values{"end": {exportapi.FormatTime((middle+1)*dayMillis - 1)}, "limit": {"1"}}
 		var names []string
-		var covered coverage.Coverage
-		err := c.retry(ctx, func() (err error) {
-			covered, err = c.getJSON(ctx, "/api/v1/labels", query, &names)
-			return err
+
+		// Only a part of that time may belong to the export, so the caller checks the coverage.
+		covered, err := c.caller(coverage.PartialQuery).Read(ctx, func() (coverage.Coverage, error) {
+			return c.getJSON(ctx, "/api/v1/labels", query, &names)
 		})
 		if err != nil {
 			return 0, earlier, fmt.Errorf("find the oldest samples: %w", err)
@@ -152,52 +137,20 @@ type page struct {
 	coverage coverage.Coverage
 }
 
-// page returns the selected series of width smallest shards, beginning with the first.
-func (c client) page(ctx context.Context, span series.Span, first, width int) (page, error) {
-	query := url.Values{
-		"match[]": c.opts.Selectors,
-		"start":   {timeParameter(span.Mint)},
-		"end":     {timeParameter(span.Maxt)},
-		"shard":   {strconv.Itoa(first / width)},
-		"shards":  {strconv.Itoa(api.MaxExportShards / width)},
-	}
-	var p page
-	err := c.retry(ctx, func() error {
-		header, body, err := c.get(ctx, api.ExportPath, query)
+// page returns the selected series of width smallest shards, beginning with the first. It refuses an incomplete response, unless
+// Options.AllowMissing accepts that.
+func (c client) page(ctx context.Context, span series.Span, first, width int) (p page, err error) {
+	request := exportapi.Request{Selectors: c.opts.Selectors, Span: span, First: first, Width: width}
+	p.coverage, err = c.caller(apiclient.CommandPolicy(c.opts.AllowMissing)).Read(ctx, func() (covered coverage.Coverage, _ error) {
+		header, body, err := c.get(ctx, api.ExportPath, request.Query())
 		if err != nil {
-			return err
+			return covered, err
 		}
-		// A proxy may turn a cut response into one that is framed correctly.
-		if header.Get(api.ChecksumHeader) != api.Checksum(body) {
-			return fmt.Errorf("the response is incomplete or damaged: it does not match its header %s", api.ChecksumHeader)
-		}
-		p.coverage, err = pageCoverage(header)
-		if err != nil {
-			return err
-		}
-		p.series, err = bundle.Decode(body, nil)
-		return err
+		p.series, covered, err = exportapi.Decode(header, body)
+		return covered, err
 	})
-	if hasStatus(err, http.StatusNotFound) {
+	if httpretry.Status(err) == http.StatusNotFound {
 		err = fmt.Errorf("the server has no %s; upgrade it to the release of this command", api.ExportPath)
 	}
 	return p, err
 }
-
-// pageCoverage returns the coverage of a response with chunks, with the server's reason as its first warning.
-func pageCoverage(header http.Header) (coverage.Coverage, error) {
-	covered, err := coverage.FromResponse(header, coverage.Coverage{}, nil)
-	reason := header.Get(api.MissingHeader)
-	if err != nil || reason == "" {
-		return covered, err
-	}
-
-	// Older servers send only the reason, and an export treats all of their causes like a loss.
-	if covered.Complete() {
-		covered = coverage.Lacking(coverage.Missing{Cause: coverage.Lost, Span: series.Always()})
-	}
-	covered.Missing[0].Warning = reason
-	return covered, nil
-}
-
-func timeParameter(t int64) string { return time.UnixMilli(t).UTC().Format(time.RFC3339Nano) }

@@ -4,7 +4,7 @@
 //	(client.go)         (convert.go)  (block.go)             (directory.go)
 //
 // Time is divided into periods of the block duration, which are exported from the oldest on. The series of a period are
-// requested one shard at a time, and a shard that is too large for one response is halved (cursor.go). Remote read would not
+// requested one shard at a time, and a shard that is too large for one response is halved (package exportapi). Remote read would not
 // do as the source: it has no windows, cannot divide the series, and does not say when it leaves something out.
 //
 // # Memory

@@ -5,13 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"net/http"
 	"os"
 	"time"
 
 	promstorage "github.com/prometheus/prometheus/storage"
 
 	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
+	"github.com/barograph-db/barograph/cmd/barograph/internal/exportapi"
 	"github.com/barograph-db/barograph/querier/api"
 	"github.com/barograph-db/barograph/querier/merge"
 	"github.com/barograph-db/barograph/storage/chunk"
@@ -33,7 +33,7 @@ type exporter struct {
 	opts   *Options
 	client client
 	dir    *directory
-	pager  pager
+	pager  exportapi.Pager
 	// state is ahead of the saved one by what the open block contains.
 	state *state
 	// block is nil until there is a series for it.
@@ -50,7 +50,7 @@ func Run(ctx context.Context, opts Options) error {
 	if err := opts.Validate(now); err != nil {
 		return err
 	}
-	e := &exporter{opts: &opts, client: client{&opts}, pager: newPager()}
+	e := &exporter{opts: &opts, client: client{&opts}, pager: exportapi.NewPager()}
 	user, err := e.client.user(ctx)
 	if err != nil {
 		return err
@@ -77,7 +77,7 @@ func Run(ctx context.Context, opts Options) error {
 			if ctx.Err() != nil {
 				err = errors.New("interrupted")
 			}
-			return fmt.Errorf("%w\nThe export is incomplete from %s on. The same command continues there", err, timeParameter(period.Mint))
+			return fmt.Errorf("%w\nThe export is incomplete from %s on. The same command continues there", err, exportapi.FormatTime(period.Mint))
 		}
 	}
 
@@ -119,12 +119,13 @@ func (e *exporter) begin(ctx context.Context, user userStatus, now time.Time) er
 	// The days before the oldest sample are never requested, so no page would report that they are missing.
 	if start < oldest {
 		skipped := earlier.Filter(func(m coverage.Missing) bool { return m.Maxt >= start })
-		if err := e.accept(skipped); err != nil {
+		if err := apiclient.CheckCoverage(skipped, e.opts.AllowMissing); err != nil {
 			return err
 		}
+		e.noteMissing(skipped)
 	}
 
-	fmt.Fprintf(e.opts.Out, "exporting from %s to %s\n", timeParameter(s.Cursor.Time), timeParameter(s.End))
+	fmt.Fprintf(e.opts.Out, "exporting from %s to %s\n", exportapi.FormatTime(s.Cursor.Time), exportapi.FormatTime(s.End))
 	return e.dir.save(s)
 }
 
@@ -138,7 +139,7 @@ func (e *exporter) resume(user userStatus) error {
 	}
 
 	if !e.state.complete() {
-		fmt.Fprintf(e.opts.Out, "resuming at %s\n", timeParameter(e.state.Cursor.Time))
+		fmt.Fprintf(e.opts.Out, "resuming at %s\n", exportapi.FormatTime(e.state.Cursor.Time))
 	}
 	return e.dir.settle(e.state)
 }
@@ -190,43 +191,33 @@ func (e *exporter) fetch(ctx context.Context, period series.Span) (_ []chunk.Ser
 	}
 
 	p, width, err := e.request(ctx, withLeadIn(period), e.state.Cursor.Shard)
-	if hasStatus(err, http.StatusUnprocessableEntity) {
+	if exportapi.TooLarge(err) {
 		err = fmt.Errorf("%w; even the smallest shard is too large, so export to another directory with a shorter --block-duration", err)
 	}
-	if err != nil {
-		return nil, 0, err
-	}
-
-	if err := e.accept(p.coverage); err != nil {
-		return nil, 0, err
-	}
-	return p.series, width, nil
+	return p.series, width, err
 }
 
 // request returns as many of the smallest shards as fit into a response, beginning with the first.
 func (e *exporter) request(ctx context.Context, span series.Span, first int) (_ page, width int, _ error) {
 	for {
-		width = e.pager.next(first)
+		width = e.pager.Next(first)
 		p, err := e.client.page(ctx, span, first, width)
-		if hasStatus(err, http.StatusUnprocessableEntity) && e.pager.halve(width) {
+		if exportapi.TooLarge(err) && e.pager.Halve(width) {
 			continue
 		}
 		if err == nil {
-			e.pager.succeeded()
+			e.pager.Succeeded()
+			e.noteMissing(p.coverage)
 		}
 		return p, width, err
 	}
 }
 
-// accept returns an error if the export must not go on without what a response lacks, and otherwise notes that for the summary.
-func (e *exporter) accept(covered coverage.Coverage) error {
-	if err := apiclient.CheckCoverage(covered, e.opts.AllowMissing); err != nil {
-		return err
-	}
+// noteMissing keeps the first thing that a response has lacked, for the summary.
+func (e *exporter) noteMissing(covered coverage.Coverage) {
 	if e.state.Notes.Missing == "" {
 		e.state.Notes.Missing = fmt.Sprintf("%.500s", covered)
 	}
-	return nil
 }
 
 // addSeries adds what becomes of a stored series to the open block.

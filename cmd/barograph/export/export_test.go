@@ -20,6 +20,7 @@ import (
 	"github.com/prometheus/prometheus/tsdb/tsdbutil"
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cmd/barograph/internal/exportapi"
 	"github.com/barograph-db/barograph/querier/api"
 	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/series"
@@ -324,8 +325,8 @@ func FuzzState(f *testing.F) {
 		if err != nil {
 			return
 		}
-		p := newPager()
-		require.LessOrEqual(t, s.Cursor.Shard+p.next(s.Cursor.Shard), api.MaxExportShards)
+		p := exportapi.NewPager()
+		require.LessOrEqual(t, s.Cursor.Shard+p.Next(s.Cursor.Shard), api.MaxExportShards)
 		require.NotEmpty(t, s.summary())
 	})
 }

@@ -2,14 +2,16 @@ package export
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"net/http"
 	"os"
 	"path/filepath"
 
+	"github.com/barograph-db/barograph/cmd/barograph/internal/exportapi"
 	"github.com/barograph-db/barograph/querier/api"
 	"github.com/barograph-db/barograph/storage/bundle"
 	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -51,13 +53,13 @@ func (e *exporter) spoolMonth(ctx context.Context) error {
 		return err
 	}
 	e.month = &monthSpool{span: month.Intersect(series.Span{Mint: at.Time, Maxt: e.state.End}), file: file, pages: map[cursor]spooledPage{}}
-	fmt.Fprintf(e.opts.Out, "downloading the downsampled month from %s on\n", timeParameter(at.Time))
+	fmt.Fprintf(e.opts.Out, "downloading the downsampled month from %s on\n", exportapi.FormatTime(at.Time))
 
 	for first := 0; first < api.MaxExportShards; {
 		p, width, err := e.request(ctx, withLeadIn(e.month.span), first)
 
 		// The remaining series are requested period by period, which needs less memory, and shows which periods lack samples.
-		if hasStatus(err, http.StatusUnprocessableEntity) || err == nil && e.accept(p.coverage) != nil {
+		if exportapi.TooLarge(err) || errors.As(err, new(*coverage.Error)) {
 			return nil
 		}
 		if err != nil {

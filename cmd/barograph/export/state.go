@@ -11,6 +11,7 @@ import (
 
 	"github.com/oklog/ulid/v2"
 
+	"github.com/barograph-db/barograph/cmd/barograph/internal/exportapi"
 	"github.com/barograph-db/barograph/querier/api"
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/textfile"
@@ -77,7 +78,7 @@ func newParameters(o *Options, user userStatus) parameters {
 		if t.IsZero() {
 			return ""
 		}
-		return timeParameter(t.UnixMilli())
+		return exportapi.FormatTime(t.UnixMilli())
 	}
 	return parameters{
 		URL: o.URL.String(), User: user.Name, Scope: user.Scope,

@@ -5,6 +5,8 @@ import (
 	"math"
 	"strings"
 	"time"
+
+	"github.com/barograph-db/barograph/cmd/barograph/internal/exportapi"
 )
 
 // summary describes a finished export, and what it leaves out.
@@ -16,7 +18,7 @@ func (s *state) summary() string {
 	if s.Notes.Missing != "" {
 		outcome = "is partial: it has what the server had"
 	}
-	line("The export %s up to %s. Blocks: %d, samples: %d.", outcome, timeParameter(s.End), len(s.Blocks), s.Samples)
+	line("The export %s up to %s. Blocks: %d, samples: %d.", outcome, exportapi.FormatTime(s.End), len(s.Blocks), s.Samples)
 	if len(s.Blocks) == 0 {
 		line("No samples were exported. Check the selectors, the time range and the user's scope.")
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
 	"github.com/barograph-db/barograph/storage/backoff"
 	"github.com/barograph-db/barograph/storage/excerpt"
+	"github.com/barograph-db/barograph/storage/httpretry"
 	"github.com/barograph-db/barograph/storage/textfile"
 )
 
@@ -51,7 +52,7 @@ func (s *Source) do(ctx context.Context, r request, read func(http.Header, io.Re
 	}
 	req, err := call.Build(ctx, s.opts.URL)
 	if err != nil {
-		return permanentError{err}
+		return httpretry.Permanent(err)
 	}
 
 	resp, err := s.opts.Client.Do(req)
@@ -94,8 +95,8 @@ func refusalOf(resp *http.Response, content io.Reader) error {
 
 	// VictoriaMetrics repeats the request first, and gives the reason last.
 	text := excerpt.Tail(apiclient.ErrorText(raw), maxShownBytes, "...")
-	seconds, _ := strconv.Atoi(resp.Header.Get("Retry-After"))
-	return &statusError{status: resp.StatusCode, text: strings.ToValidUTF8(text, ""), retryAfter: time.Duration(min(seconds, 60)) * time.Second}
+	err = fmt.Errorf("%d %s: %s", resp.StatusCode, http.StatusText(resp.StatusCode), strings.ToValidUTF8(text, ""))
+	return httpretry.WithStatus(err, resp.StatusCode, resp.Header)
 }
 
 // body reads a response at the allowed rate. Its errors other than io.EOF are errCut.
@@ -145,7 +146,7 @@ func (s *Source) getData(ctx context.Context, path string, query url.Values, dat
 				return err
 			}
 			if err := json.Unmarshal(text, &struct{ Data any }{data}); err != nil {
-				return permanentError{fmt.Errorf("decode the response of %s: %w", path, err)}
+				return httpretry.Permanent(fmt.Errorf("decode the response of %s: %w", path, err))
 			}
 			return nil
 		})

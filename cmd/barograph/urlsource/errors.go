@@ -1,14 +1,12 @@
 package urlsource
 
 import (
-	"crypto/tls"
 	"errors"
-	"fmt"
 	"net/http"
 	"regexp"
-	"time"
 
 	"github.com/barograph-db/barograph/cmd/barograph/victoria"
+	"github.com/barograph-db/barograph/storage/httpretry"
 )
 
 var (
@@ -17,25 +15,9 @@ var (
 	// errCut marks a response that has begun, but is incomplete or corrupt.
 	errCut = errors.New("the response is incomplete")
 
-	errUnframed = permanentError{errors.New("the response has neither a Content-Length nor chunked encoding, so a cut would go unnoticed; " +
-		"connect to the source directly, or through a proxy that speaks HTTP/1.1")}
+	errUnframed = httpretry.Permanent(errors.New("the response has neither a Content-Length nor chunked encoding, so a cut would go unnoticed; " +
+		"connect to the source directly, or through a proxy that speaks HTTP/1.1"))
 )
-
-// permanentError is an error that a retry would meet too.
-type permanentError struct{ error }
-
-func (e permanentError) Unwrap() error { return e.error }
-
-// statusError is a response with a status other than 200.
-type statusError struct {
-	status     int
-	text       string
-	retryAfter time.Duration
-}
-
-func (e *statusError) Error() string {
-	return fmt.Sprintf("%d %s: %s", e.status, http.StatusText(e.status), e.text)
-}
 
 // Servers report their limits with various statuses, so only the text tells.
 var (
@@ -56,12 +38,10 @@ const (
 )
 
 func remedyFor(err error) remedy {
-	refusal, refused := errors.AsType[*statusError](err)
-	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	switch {
-	case refused:
-		return refusal.remedy()
-	case untrusted, errors.As(err, new(permanentError)):
+	case httpretry.Status(err) != 0:
+		return remedyForRefusal(err)
+	case !httpretry.Temporary(err):
 		return giveUp
 	case errors.Is(err, errTooLarge):
 		return divideTime
@@ -71,24 +51,23 @@ func remedyFor(err error) remedy {
 	return retry
 }
 
-func (e *statusError) remedy() remedy {
-	exceeds := e.status == http.StatusRequestEntityTooLarge || limitText.MatchString(e.text)
+func remedyForRefusal(err error) remedy {
+	class := httpretry.Classify(err)
+	exceeds := class == httpretry.TooLarge || limitText.MatchString(err.Error())
 	switch {
-	case victoria.IsDenial(e):
+	case victoria.IsDenial(err), class == httpretry.Denied, httpretry.Status(err) == http.StatusNotFound:
 		return giveUp
-	case e.status == http.StatusUnauthorized, e.status == http.StatusForbidden, e.status == http.StatusNotFound:
-		return giveUp
-	case e.status == http.StatusTooManyRequests:
+	case class == httpretry.Throttled:
 		return retry
-	case e.status == http.StatusRequestTimeout, e.status == http.StatusBadGateway, e.status == http.StatusGatewayTimeout:
+	case class == httpretry.TimedOut, class == httpretry.Unreachable:
 		return retryOrDivide
-	case e.status == http.StatusServiceUnavailable && exceeds: // The limit may be that of concurrent requests.
+	case class == httpretry.Unavailable && exceeds: // The limit may be that of concurrent requests.
 		return retryOrDivide
-	case exceeds && seriesText.MatchString(e.text):
+	case exceeds && seriesText.MatchString(err.Error()):
 		return divideSeries
 	case exceeds:
 		return divideTime
-	case e.status >= http.StatusInternalServerError:
+	case httpretry.Temporary(err):
 		return retry
 	}
 	return giveUp

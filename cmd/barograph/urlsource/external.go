@@ -2,7 +2,6 @@ package urlsource
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -11,13 +10,15 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 	"go.yaml.in/yaml/v3"
+
+	"github.com/barograph-db/barograph/storage/httpretry"
 )
 
 // findExternalLabels asks the source for its external labels. Mimir and Cortex have none, and no configuration to ask for.
 func (s *Source) findExternalLabels(ctx context.Context) error {
 	var status struct{ YAML string }
 	err := s.getData(ctx, "/api/v1/status/config", nil, &status)
-	if refusal, ok := errors.AsType[*statusError](err); ok && refusal.status == http.StatusNotFound {
+	if httpretry.Status(err) == http.StatusNotFound {
 		return nil
 	}
 	if err != nil {

@@ -19,6 +19,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/httpretry"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -52,7 +53,7 @@ func (s *Source) read(ctx context.Context, q query, visit Visitor) error {
 		AcceptedResponseTypes: []prompb.ReadRequest_ResponseType{prompb.ReadRequest_STREAMED_XOR_CHUNKS, prompb.ReadRequest_SAMPLES},
 	}).Marshal()
 	if err != nil {
-		return permanentError{err}
+		return httpretry.Permanent(err)
 	}
 
 	header := http.Header{
@@ -66,7 +67,7 @@ func (s *Source) read(ctx context.Context, q query, visit Visitor) error {
 		case strings.HasPrefix(kind, "application/x-protobuf"):
 			return s.decodeSamples(from, visit)
 		default:
-			return permanentError{fmt.Errorf("the response has the content type %q", kind)}
+			return httpretry.Permanent(fmt.Errorf("the response has the content type %q", kind))
 		}
 	})
 }
@@ -99,7 +100,7 @@ func (s *Source) decodeFrames(from io.Reader, visit Visitor) error {
 
 		var response prompb.ChunkedReadResponse
 		if err := response.Unmarshal(message); err != nil {
-			return permanentError{fmt.Errorf("decode a frame: %w", err)}
+			return httpretry.Permanent(fmt.Errorf("decode a frame: %w", err))
 		}
 		for _, one := range response.ChunkedSeries {
 			if err := s.visitChunks(one, visit); err != nil {
@@ -160,7 +161,7 @@ func (s *Source) decodeSamples(from io.Reader, visit Visitor) error {
 			}
 			var one prompb.TimeSeries
 			if err := one.Unmarshal(encoded); err != nil {
-				return permanentError{fmt.Errorf("decode a series: %w", err)}
+				return httpretry.Permanent(fmt.Errorf("decode a series: %w", err))
 			}
 			return s.visitSamples(labelsOf(one.Labels), samplesOf(&one), visit)
 		})
@@ -172,7 +173,7 @@ func eachMessage(message []byte, f func([]byte) error) error {
 	for len(message) > 0 {
 		number, kind, size := protowire.ConsumeField(message)
 		if size < 0 {
-			return permanentError{fmt.Errorf("decode the response: %w", protowire.ParseError(size))}
+			return httpretry.Permanent(fmt.Errorf("decode the response: %w", protowire.ParseError(size)))
 		}
 		if number == 1 && kind == protowire.BytesType {
 			_, _, tagSize := protowire.ConsumeTag(message)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -16,6 +15,7 @@ import (
 	"github.com/barograph-db/barograph/cmd/barograph/victoria"
 	"github.com/barograph-db/barograph/storage/backoff"
 	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/httpretry"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -140,8 +140,7 @@ func (s *Source) detect(ctx context.Context) error {
 	}
 
 	for _, err := range []error{readErr, exportErr} {
-		refusal, refused := errors.AsType[*statusError](err)
-		if refused && (refusal.status == http.StatusUnauthorized || refusal.status == http.StatusForbidden) {
+		if httpretry.Classify(err) == httpretry.Denied {
 			return err
 		}
 	}
@@ -151,8 +150,7 @@ func (s *Source) detect(ctx context.Context) error {
 
 // isOutage reports whether the endpoint of a failed request exists, but cannot serve it now, as when a vmstorage is down.
 func isOutage(err error) bool {
-	refusal, refused := errors.AsType[*statusError](err)
-	return refused && (refusal.status >= http.StatusInternalServerError || strings.Contains(refusal.text, "vmstorage"))
+	return httpretry.Status(err) != 0 && (httpretry.Temporary(err) || strings.Contains(err.Error(), "vmstorage"))
 }
 
 // String says how the source is read.
@@ -165,7 +163,7 @@ func (s *Source) RemovedLabels() labels.Labels { return s.external }
 func (s *Source) Duplicates() int64 { return s.duplicates }
 
 // errFound ends a probe.
-var errFound = permanentError{errors.New("there are samples")}
+var errFound = httpretry.Permanent(errors.New("there are samples"))
 
 // HasSamples reports whether the source has any samples in a time range. It fails if the source refuses a range that long.
 func (s *Source) HasSamples(ctx context.Context, span series.Span) (bool, error) {
@@ -216,7 +214,7 @@ func (s *Source) Read(ctx context.Context, span series.Span, visit Visitor) erro
 func (s *Source) readOrDivide(ctx context.Context, i int, span series.Span, visit Visitor) (divided bool, _ error) {
 	attempt := func() error { return s.readPart(ctx, s.selections[i], span, visit) }
 	failure := s.retryOrDivide(ctx, true, attempt)
-	if failure == nil || ctx.Err() != nil || errors.Is(failure, errGivenUp) || remedyFor(failure) == giveUp {
+	if failure == nil || ctx.Err() != nil || errors.Is(failure, httpretry.ErrGivenUp) || remedyFor(failure) == giveUp {
 		return false, failure
 	}
 
@@ -241,7 +239,7 @@ func (s *Source) readPart(ctx context.Context, sel selection, span series.Span, 
 			err = visit(sel.withoutExternal(ls), chunks)
 		}
 		if err != nil {
-			return permanentError{err}
+			return httpretry.Permanent(err)
 		}
 		return nil
 	})
@@ -268,8 +266,6 @@ func (s *Source) divide(ctx context.Context, i int, span series.Span, r remedy) 
 	return true, nil
 }
 
-var errGivenUp = errors.New("giving up")
-
 // retrying repeats an attempt until it succeeds, or fails for a reason that is not temporary.
 func (s *Source) retrying(ctx context.Context, attempt func() error) error {
 	return s.retryOrDivide(ctx, false, attempt)
@@ -277,35 +273,21 @@ func (s *Source) retrying(ctx context.Context, attempt func() error) error {
 
 // retryOrDivide is like retrying. If the request is divisible, it soon returns the error of one that keeps being cut off.
 func (s *Source) retryOrDivide(ctx context.Context, divisible bool, attempt func() error) error {
-	var deadline time.Time
 	cuts := 0
-	return backoff.Retry(ctx, attempt, func(failures int, err error) (time.Duration, error) {
-		switch remedyFor(err) {
-		case retry:
-		case retryOrDivide:
-			cuts++
-			if divisible && cuts >= cutsBeforeDividing {
-				return 0, err
-			}
-		default:
-			return 0, err
+	retries := httpretry.Budget{Timeout: s.retryTimeout, Delays: retryBackoff, Retrying: s.warnOfRetry}
+	retries.GivesUp = func(_ int, err error) bool {
+		if remedyFor(err) != retryOrDivide {
+			return remedyFor(err) != retry
 		}
+		cuts++
+		return divisible && cuts >= cutsBeforeDividing
+	}
+	return retries.Do(ctx, attempt)
+}
 
-		if failures == 1 {
-			deadline = time.Now().Add(s.retryTimeout)
-		}
-		if !time.Now().Before(deadline) {
-			return 0, fmt.Errorf("%w after %d attempts: %w", errGivenUp, failures, err)
-		}
-		if time.Since(s.warned) >= warningInterval {
-			s.warned = time.Now()
-			s.opts.Warn(fmt.Sprintf("retrying a request to the source: %v", err))
-		}
-
-		wait := retryBackoff.Delay(failures)
-		if refusal, ok := errors.AsType[*statusError](err); ok {
-			wait = max(wait, refusal.retryAfter)
-		}
-		return min(wait, time.Until(deadline)), nil
-	})
+func (s *Source) warnOfRetry(_ int, _ time.Duration, err error) {
+	if time.Since(s.warned) >= warningInterval {
+		s.warned = time.Now()
+		s.opts.Warn(fmt.Sprintf("retrying a request to the source: %v", err))
+	}
 }

@@ -22,6 +22,7 @@ import (
 
 	"github.com/barograph-db/barograph/cmd/barograph/victoria"
 	"github.com/barograph-db/barograph/storage/excerpt"
+	"github.com/barograph-db/barograph/storage/httpretry"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -85,7 +86,7 @@ func (s *Source) export(ctx context.Context, q query, visit Visitor) error {
 	header := http.Header{"Content-Type": {"application/x-www-form-urlencoded"}, "Accept-Encoding": {"gzip"}}
 	return s.do(ctx, request{path: exportPath, header: header, body: []byte(form.Encode())}, func(h http.Header, from io.Reader) error {
 		if kind := h.Get("Content-Type"); !strings.HasPrefix(kind, "application/stream+json") {
-			return permanentError{fmt.Errorf("the response has the content type %q", kind)}
+			return httpretry.Permanent(fmt.Errorf("the response has the content type %q", kind))
 		}
 		return s.decodeLines(from, visit)
 	})

@@ -16,6 +16,7 @@ import (
 	"github.com/barograph-db/barograph/ruler/backtest"
 	"github.com/barograph-db/barograph/ruler/rules"
 	"github.com/barograph-db/barograph/storage/coverage"
+	"github.com/barograph-db/barograph/storage/httpretry"
 )
 
 const (
@@ -30,22 +31,16 @@ var ErrExpired = errors.New(ingest.Expired.ID() + ": some results are older than
 
 // Backfill is one run of the command. It is not safe for concurrent use.
 type Backfill struct {
-	opts      Options
-	api       v1.API
-	responses *apiclient.Recorder
-	ordered   []*pastRule
+	opts    Options
+	caller  apiclient.Caller
+	ordered []*pastRule
 
 	noted    map[string]bool
 	coverage coverage.Coverage
 }
 
 // New puts the rules in order. It sends no request.
-func New(opts Options) (*Backfill, error) {
-	client, err := opts.Client.Prometheus()
-	if err != nil {
-		return nil, err
-	}
-
+func New(opts Options) *Backfill {
 	var groups []*pastGroup
 	for _, g := range opts.Groups {
 		past := &pastGroup{Group: g}
@@ -58,11 +53,8 @@ func New(opts Options) (*Backfill, error) {
 		opts.Window = min(opts.Window, maxSteps*g.Interval)
 	}
 
-	responses := &apiclient.Recorder{Client: client}
-	return &Backfill{
-		opts: opts, api: v1.NewAPI(responses), responses: responses,
-		ordered: inOrder(groups, opts.Warn), noted: map[string]bool{},
-	}, nil
+	caller := opts.Client.Caller(apiclient.CommandPolicy(opts.AllowMissing), opts.Retries)
+	return &Backfill{opts: opts, caller: caller, ordered: inOrder(groups, opts.Warn), noted: map[string]bool{}}
 }
 
 // Evaluations returns the number of evaluations of all rules together.
@@ -90,14 +82,14 @@ func (b *Backfill) Run(ctx context.Context) (reached int64, err error) {
 }
 
 // checkComplete returns an error for a result that must not be stored.
-func (b *Backfill) checkComplete(result rangeResult) error {
+func checkComplete(result rangeResult) error {
 	// The server has the samples, but they are downsampled, and the function needs raw ones.
 	for _, text := range result.warnings {
 		if strings.Contains(text, "values are missing") {
 			return fmt.Errorf("the result is incomplete: %s", strings.Join(strings.Fields(text), " "))
 		}
 	}
-	return apiclient.CheckCoverage(result.coverage, b.opts.AllowMissing)
+	return nil
 }
 
 // noteAnnotations passes on each distinct info and warning of a rule once.
@@ -128,7 +120,7 @@ func (b *Backfill) rule(ctx context.Context, r *pastRule, from, until int64) err
 		r.begun = true
 
 		// If the evaluation before the start fails, there is nothing to continue, and the user may be skipping it.
-		if err := b.recall(ctx, r, w); err != nil && !IsPermanent(err) {
+		if err := b.recall(ctx, r, w); httpretry.Temporary(err) {
 			return err
 		}
 	}
@@ -137,7 +129,7 @@ func (b *Backfill) rule(ctx context.Context, r *pastRule, from, until int64) err
 	if err != nil {
 		return err
 	}
-	if err := b.checkComplete(result); err != nil {
+	if err := checkComplete(result); err != nil {
 		return err
 	}
 	b.noteAnnotations(r, result)
@@ -164,9 +156,10 @@ func (b *Backfill) rule(ctx context.Context, r *pastRule, from, until int64) err
 // evaluate returns the values that a rule has at the times of a window.
 func (b *Backfill) evaluate(ctx context.Context, r *pastRule, w window) (rangeResult, error) {
 	if backtest.NeedsInstantQueries(r.Expr) {
-		return b.queryEach(ctx, r.Expr.String(), w)
+		return queryEach(ctx, b.caller, r.Expr.String(), w)
 	}
-	return b.query(ctx, r.Expr.String(), v1.Range{Start: time.UnixMilli(w.first), End: time.UnixMilli(w.last), Step: r.group.Interval})
+	steps := v1.Range{Start: time.UnixMilli(w.first), End: time.UnixMilli(w.last), Step: r.group.Interval}
+	return queryRange(ctx, b.caller, r.Expr.String(), steps)
 }
 
 // recall finds the series that a rule had one step before its first window, so that those that end there get their stale
@@ -174,12 +167,15 @@ func (b *Backfill) evaluate(ctx context.Context, r *pastRule, w window) (rangeRe
 func (b *Backfill) recall(ctx context.Context, r *pastRule, first window) error {
 	t := first.first - first.step
 	before := window{t, t, first.step}
-	recorded, err := b.queryEach(ctx, fmt.Sprintf("count({__name__=%q})", r.Name), before)
+
+	// That time is not part of the backfill, so it may lack samples.
+	caller := b.opts.Client.Caller(coverage.PartialQuery, b.opts.Retries)
+	recorded, err := queryEach(ctx, caller, fmt.Sprintf("count({__name__=%q})", r.Name), before)
 	if err != nil || len(recorded.matrix) == 0 {
 		return err
 	}
 
-	result, err := b.queryEach(ctx, r.Expr.String(), before)
+	result, err := queryEach(ctx, caller, r.Expr.String(), before)
 	if err != nil {
 		return err
 	}

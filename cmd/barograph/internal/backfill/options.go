@@ -8,9 +8,10 @@ import (
 
 	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
 	"github.com/barograph-db/barograph/ruler/rules"
+	"github.com/barograph-db/barograph/storage/httpretry"
 )
 
-// Options of a backfill. All but AllowMissing are required.
+// Options of a backfill. All but AllowMissing and Retries are required.
 type Options struct {
 	// Client reaches the server that evaluates the queries.
 	Client *apiclient.Client
@@ -23,8 +24,8 @@ type Options struct {
 	// AllowMissing stores results for which the server lacks samples.
 	AllowMissing bool
 
-	// Retry sends a query, and may repeat it unless IsPermanent is true of its error.
-	Retry func(ctx context.Context, query func(context.Context) error) error
+	// Retries is the budget of each query.
+	Retries httpretry.Budget
 	// Write returns when queries find the series. expired is set if the server does not keep all of their samples.
 	Write func(context.Context, []prompb.TimeSeries) (expired bool, _ error)
 	// Progress gets the number of evaluations that have been stored since its last call.

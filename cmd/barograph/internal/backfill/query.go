@@ -11,16 +11,8 @@ import (
 
 	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
 	"github.com/barograph-db/barograph/storage/coverage"
+	"github.com/barograph-db/barograph/storage/httpretry"
 )
-
-// permanentError is an error of a query that would occur again.
-type permanentError struct{ error }
-
-// Unwrap returns the cause.
-func (e permanentError) Unwrap() error { return e.error }
-
-// IsPermanent reports whether it is pointless to repeat a query after an error.
-func IsPermanent(err error) bool { return errors.As(err, new(permanentError)) }
 
 // rangeResult is the result of a range query, with its annotations.
 type rangeResult struct {
@@ -29,74 +21,63 @@ type rangeResult struct {
 	coverage        coverage.Coverage
 }
 
-// annotate adds what came with the last response to a result.
-func (b *Backfill) annotate(result *rangeResult, warnings, infos []string) error {
-	covered, err := b.responses.Coverage(warnings)
-	if err != nil {
-		return permanentError{err}
-	}
+// evaluation is one call of the query API.
+type evaluation func(v1.API) (model.Value, v1.Warnings, v1.Infos, error)
 
-	result.warnings = append(result.warnings, warnings...)
-	result.infos = append(result.infos, infos...)
-	result.coverage = result.coverage.Merge(covered)
-	return nil
-}
-
-// query evaluates an expression at all times of a range.
-func (b *Backfill) query(ctx context.Context, expr string, r v1.Range) (result rangeResult, err error) {
-	err = b.opts.Retry(ctx, func(ctx context.Context) error {
-		v, warnings, infos, err := b.api.QueryRange(ctx, expr, r)
-		if err != nil {
-			return queryError(err)
+// run returns the value of an evaluation, and adds its annotations to the result.
+func (r *rangeResult) run(ctx context.Context, caller apiclient.Caller, evaluate evaluation) (value model.Value, _ error) {
+	var (
+		warnings v1.Warnings
+		infos    v1.Infos
+	)
+	covered, err := caller.Query(ctx, func(api v1.API) (_ v1.Warnings, err error) {
+		value, warnings, infos, err = evaluate(api)
+		if errors.As(err, new(*v1.Error)) {
+			err = fmt.Errorf("query: %w", apiclient.WithDetail(err))
 		}
-		matrix, ok := v.(model.Matrix)
-		if !ok {
-			return permanentError{fmt.Errorf("query: the answer is a %s", v.Type())}
-		}
-		result.matrix = matrix
-		return b.annotate(&result, warnings, infos)
+		return warnings, err
 	})
-	return result, err
+
+	r.warnings = append(r.warnings, warnings...)
+	r.infos = append(r.infos, infos...)
+	r.coverage = r.coverage.Merge(covered)
+	return value, err
 }
 
-// queryError returns the error of a query, as a permanentError if it would occur again.
-func queryError(err error) error {
-	var refused *v1.Error
-	if !errors.As(err, &refused) {
-		return err
+// queryRange evaluates an expression at all times of a range.
+func queryRange(ctx context.Context, caller apiclient.Caller, expr string, r v1.Range) (result rangeResult, _ error) {
+	v, err := result.run(ctx, caller, func(api v1.API) (model.Value, v1.Warnings, v1.Infos, error) { return api.QueryRange(ctx, expr, r) })
+	if err != nil {
+		return rangeResult{}, err
 	}
 
-	err = fmt.Errorf("query: %w", apiclient.WithDetail(err))
-	if refused.Type == v1.ErrBadData || refused.Type == v1.ErrExec || apiclient.IsDenied(refused) {
-		return permanentError{err}
+	matrix, ok := v.(model.Matrix)
+	if !ok {
+		return rangeResult{}, httpretry.Permanent(fmt.Errorf("query: the answer is a %s", v.Type()))
 	}
-	return err
+	result.matrix = matrix
+	return result, nil
 }
 
 // queryEach evaluates an expression with one instant query for each time of a window.
-func (b *Backfill) queryEach(ctx context.Context, expr string, w window) (rangeResult, error) {
+func queryEach(ctx context.Context, caller apiclient.Caller, expr string, w window) (rangeResult, error) {
 	var result rangeResult
 	streams := map[string]*model.SampleStream{}
 	for t := w.first; t <= w.last; t += w.step {
-		var vector model.Vector
-		err := b.opts.Retry(ctx, func(ctx context.Context) error {
-			v, warnings, infos, err := b.api.Query(ctx, expr, time.UnixMilli(t))
-			if err != nil {
-				return queryError(err)
-			}
-			if err := b.annotate(&result, warnings, infos); err != nil {
-				return err
-			}
-			vector, err = asVector(v)
-			return err
+		v, err := result.run(ctx, caller, func(api v1.API) (model.Value, v1.Warnings, v1.Infos, error) {
+			return api.Query(ctx, expr, time.UnixMilli(t))
 		})
+		if err != nil {
+			return rangeResult{}, err
+		}
+		vector, err := asVector(v)
 		if err != nil {
 			return rangeResult{}, err
 		}
 
 		for _, sample := range vector {
 			if sample.Histogram != nil {
-				return rangeResult{}, permanentError{errHistograms}
+				return rangeResult{}, httpretry.Permanent(errHistograms)
 			}
 			key := sample.Metric.String()
 			if streams[key] == nil {
@@ -117,5 +98,5 @@ func asVector(v model.Value) (model.Vector, error) {
 	case *model.Scalar:
 		return model.Vector{{Value: v.Value}}, nil
 	}
-	return nil, permanentError{fmt.Errorf("query: the answer is a %s", v.Type())}
+	return nil, httpretry.Permanent(fmt.Errorf("query: the answer is a %s", v.Type()))
 }

@@ -55,10 +55,9 @@ func (r reading) backfill() outcome {
 
 	// The result is not sent to the node, where it would change the day that the others read.
 	written := 0
-	job, err := backfill.New(backfill.Options{
+	job := backfill.New(backfill.Options{
 		Client: &apiclient.Client{URL: r.server(""), HTTP: r.opts.Client}, Groups: []*rules.Group{group},
 		From: r.old.UnixMilli(), To: r.old.Add(time.Minute).UnixMilli(), Window: time.Hour, AllowMissing: r.allowMissing,
-		Retry: func(ctx context.Context, query func(context.Context) error) error { return query(ctx) },
 		Write: func(_ context.Context, all []prompb.TimeSeries) (bool, error) {
 			for _, s := range all {
 				written += int(s.Samples[0].Value)
@@ -67,9 +66,6 @@ func (r reading) backfill() outcome {
 		},
 		Progress: func(int64) {}, Warn: func(string) {}, Note: func(string) {},
 	})
-	if err != nil {
-		return unexpected("%v", err)
-	}
 
 	_, err = job.Run(r.t.Context())
 	switch {
