@@ -44,7 +44,15 @@ const (
 //
 // The series must be sorted by series.Compare, and their chunks by MinT. Backfill neither modifies nor keeps them.
 func (db *DB) Backfill(ctx context.Context, all []chunk.Series) (info ImportInfo, err error) {
-	b, err := db.newBackfill(&info, db.opts.Clock.Now(), importRules())
+	return db.BackfillWith(ctx, all, nil)
+}
+
+// BackfillWith is like Backfill. Unless displaced is nil, it gets the number of samples that are left out because they overlap a
+// window, apart from those that the window evidently has. It may be called several times for one series.
+func (db *DB) BackfillWith(ctx context.Context, all []chunk.Series, displaced func(series.Fingerprint, int64)) (info ImportInfo, err error) {
+	rules := importRules()
+	rules.displaced = displaced
+	b, err := db.newBackfill(&info, db.opts.Clock.Now(), rules)
 	if err != nil {
 		return info, err
 	}
@@ -87,6 +95,8 @@ type backfillRules struct {
 	maxWidth int64
 	// take is called for the memory of this node's own samples. It may be nil.
 	take func(bytes int64) error
+	// displaced is the argument of BackfillWith. It may be nil.
+	displaced func(series.Fingerprint, int64)
 }
 
 // importRules returns the rules of Backfill.
@@ -321,10 +331,8 @@ func (b *backfill) collect(ctx context.Context, p period, s chunk.Series, own []
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	if len(own) > 0 || b.within != series.Always() {
-		if s.Chunks, err = comparison.Missing(s.Chunks, own); err != nil {
-			return fmt.Errorf("compare samples of %s: %w", s.Labels, err)
-		}
+	if s.Chunks, err = b.missing(s, own, comparison); err != nil {
+		return fmt.Errorf("compare samples of %s: %w", s.Labels, err)
 	}
 	if !b.keepRaw && b.db.MayPackStarts() {
 		if s.Chunks, err = chunk.PackStarts(s.Chunks); err != nil {
@@ -342,6 +350,24 @@ func (b *backfill) collect(ctx context.Context, p period, s chunk.Series, own []
 		err = b.out.write(ctx)
 	}
 	return err
+}
+
+// missing returns the chunks that a series adds to this node's own, and reports its displaced samples.
+func (b *backfill) missing(s chunk.Series, own []chunk.Chunk, comparison *chunk.Comparison) (missing []chunk.Chunk, err error) {
+	missing, comparison.Displaced = s.Chunks, 0
+	if len(own) > 0 || b.within != series.Always() {
+		missing, err = comparison.Missing(s.Chunks, own)
+	}
+	if err != nil || b.displaced == nil {
+		return missing, err
+	}
+
+	// The series may bring the window itself. A repeat then finds the same samples in both ways.
+	among, err := chunk.DisplacedAmong(s.Chunks)
+	if samples := max(among, comparison.Displaced); samples > 0 {
+		b.displaced(s.Fingerprint, samples)
+	}
+	return missing, err
 }
 
 // addDue adds a series of a period that is due for downsampling.

@@ -1,6 +1,8 @@
 package bulk
 
 import (
+	"cmp"
+
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/storage/expiry"
 )
@@ -39,7 +41,14 @@ type Result struct {
 	Samples int64 `json:"samples"`
 	// Rejected has at most one entry for each reason.
 	Rejected []Rejection `json:"rejected"`
+	// Displaced is how many of the Samples are not stored, because they overlap a downsampled window that may lack them.
+	// FirstDisplaced describes the first series with such samples.
+	Displaced      int64  `json:"displaced,omitempty"`
+	FirstDisplaced string `json:"firstDisplaced,omitempty"`
 }
+
+// Stored returns the number of accepted samples that the cluster has.
+func (r *Result) Stored() int64 { return r.Samples - r.Displaced }
 
 // Rejection describes the samples that were rejected for one reason.
 type Rejection struct {
@@ -75,6 +84,8 @@ func (r *Result) rejection(id string) *Rejection {
 // add adds the counts of another result.
 func (r *Result) add(o Result) {
 	r.Samples += o.Samples
+	r.Displaced += o.Displaced
+	r.FirstDisplaced = cmp.Or(r.FirstDisplaced, o.FirstDisplaced)
 	for _, rej := range o.Rejected {
 		switch known := r.rejection(rej.ID); {
 		case known != nil:

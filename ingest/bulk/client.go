@@ -71,6 +71,7 @@ func (c *Client) post(ctx context.Context, body []byte) (Result, error) {
 	// Otherwise a server that rejects the request closes the connection during the upload, and its response is lost.
 	req.Header.Set("Expect", "100-continue")
 	r, err := call[Result](c.http, req)
+	r.FirstDisplaced = printable(r.FirstDisplaced)
 	for i := range r.Rejected {
 		rej := &r.Rejected[i]
 		rej.ID, rej.Message, rej.First = printable(rej.ID), printable(rej.Message), printable(rej.First)

@@ -56,6 +56,11 @@ type Cluster struct {
 // NewCluster registers the methods for other nodes.
 func NewCluster(opts ClusterOptions) *Cluster {
 	c := &Cluster{opts: opts, peers: opts.Peers, member: opts.Member, metrics: newClusterMetrics(opts.Registerer), storing: make(slots, maxStores)}
+	if opts.Backfill == nil {
+		c.opts.Backfill = func(ctx context.Context, all []chunk.Series, _ func(series.Fingerprint, int64)) error {
+			return opts.Store(ctx, all)
+		}
+	}
 	if c.member == nil {
 		joined := make(chan struct{})
 		close(joined)
@@ -82,6 +87,9 @@ type payload struct {
 	take    func(bytes int64) error // accounts for the bundles of the replicas
 	// maxMemory is the estimated memory at which a replica's bundle ends, or 0 if the series have been decoded within the limits.
 	maxMemory int64
+
+	// displaced is set once a quorum has stored the series.
+	displaced displaced
 }
 
 // replicate returns nil when a quorum of each shard has the series, and all other replicas have a durable gap.
@@ -117,12 +125,14 @@ func (a *attempt) run(ctx context.Context, p *payload) error {
 	if err != nil {
 		return err
 	}
+	left := make([]displaced, len(shares)) // by node
 	failed, err := a.fanOut(ctx, groups, storePatience, func(ctx context.Context, node uint16) error {
+		left[node] = displaced{}
 		if a.id(node) == a.peers.Self() {
-			return a.storeLocal(ctx, a.order, func() ([]chunk.Series, error) { return shares[node], nil })
+			return a.storeLocal(ctx, a.order, left[node], func() ([]chunk.Series, error) { return shares[node], nil })
 		}
 		for _, b := range bundles[node] {
-			if err := a.storeRemote(ctx, a.id(node), a.order, b); err != nil {
+			if err := a.storeRemote(ctx, a.id(node), a.order, b, left[node]); err != nil {
 				return err
 			}
 		}
@@ -130,6 +140,11 @@ func (a *attempt) run(ctx context.Context, p *payload) error {
 	})
 	if err != nil {
 		return fmt.Errorf("store the chunks: %w", err)
+	}
+
+	p.displaced = displaced{}
+	for _, ofNode := range left {
+		p.displaced.mergeReplica(ofNode)
 	}
 	if len(failed) == 0 {
 		return nil

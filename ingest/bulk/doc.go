@@ -37,12 +37,20 @@
 // that has missed both the deletion and the import may repair its gap only after it has carried out the deletion (see
 // package deletions).
 //
+// # Displaced samples
+//
+// A downsampled window cannot take samples between its first and its last one. Each replica counts those that it leaves out, and
+// the response has the highest count for each series. They are not rejected, since the window may have them after all: a restore
+// sends parts of a window in several requests. Other nodes are asked for their counts once the cluster has protocol version 12.
+//
 // # Messages
 //
-//	bulk.store   order, then a bundle → reply
+//	bulk.store   order, then a bundle → reply, then displaced after a success if the order has version 2
 //	bulk.loss    loss → reply
 //
-//	order = version u8 (1) | uvarint epoch | uvarint deletion
+//	order = version u8 (1 or 2) | uvarint epoch | uvarint deletion
 //	loss  = version u8 (1) | uvarint epoch | varint mint | varint maxt | uvarint count | node 16 bytes...
-//	reply = order: zeros for success, or else the replica's newer epoch or later deletion
+//	reply = order of version 1: zeros for success, or else the replica's newer epoch or later deletion
+//
+//	displaced = version u8 (1) | uvarint count | (fingerprint u64, little-endian | uvarint samples)...
 package bulk

@@ -188,7 +188,9 @@ func (h *Handler) store(q *intake.Request, r *http.Request) (Result, error) {
 	} else if len(v.result.Rejected) == 0 {
 		p.encoded = body
 	}
-	return v.result, h.withoutDetails(r.Context(), h.cluster.replicate(r.Context(), p))
+	err = h.cluster.replicate(r.Context(), p)
+	p.displaced.addTo(&v.result, all)
+	return v.result, h.withoutDetails(r.Context(), err)
 }
 
 // withoutDetails logs a failure of the replicas instead of describing it to a scoped user. It names nodes, and may quote the

@@ -15,6 +15,8 @@ const (
 	lossMethod  = "bulk.loss"
 
 	messageVersion = 1
+	// countingVersion is that of an order whose sender expects the displaced samples after a successful reply.
+	countingVersion = 2
 )
 
 var errMessage = errors.New("malformed message of an import")
@@ -31,6 +33,22 @@ func decodeOrder(b []byte) (order, error) {
 	r.Version(messageVersion)
 	o := order{epoch: r.Uvarint(), deletion: r.Uvarint()}
 	return o, r.End()
+}
+
+// encodeCounting is like encode, but asks for the displaced samples.
+func (o order) encodeCounting() []byte {
+	b := o.encode()
+	b[0] = countingVersion
+	return b
+}
+
+// decodeStoreOrder decodes the result of encode or encodeCounting.
+func decodeStoreOrder(b []byte) (_ order, isCounting bool, _ error) {
+	if isCounting = len(b) > 0 && b[0] == countingVersion; isCounting {
+		b = append([]byte{messageVersion}, b[1:]...)
+	}
+	o, err := decodeOrder(b)
+	return o, isCounting, err
 }
 
 // overtaken is the error of a replica that has a newer placement or a later deletion than an import. The other field is zero.

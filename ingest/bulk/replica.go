@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/storage/bundle"
 	"github.com/barograph-db/barograph/storage/chunk"
@@ -20,8 +21,8 @@ const (
 	readyTimeout = 15 * time.Second
 )
 
-// storeLocal stores series on this node. load is called when there is memory for them.
-func (c *Cluster) storeLocal(ctx context.Context, o order, load func() ([]chunk.Series, error)) error {
+// storeLocal stores series on this node. load is called when there is memory for them. It adds what it leaves out to left.
+func (c *Cluster) storeLocal(ctx context.Context, o order, left displaced, load func() ([]chunk.Series, error)) error {
 	if c.opts.WaitForMerges != nil {
 		if err := c.opts.WaitForMerges(ctx); err != nil {
 			return err
@@ -38,7 +39,7 @@ func (c *Cluster) storeLocal(ctx context.Context, o order, load func() ([]chunk.
 	if err != nil {
 		return err
 	}
-	if err := c.awaitDeletions(ctx, o, func() error { return c.opts.Store(ctx, all) }); err != nil {
+	if err := c.awaitDeletions(ctx, o, func() error { return c.opts.Backfill(ctx, all, left.add) }); err != nil {
 		return err
 	}
 	return c.checkEpoch(o.epoch) // A copy to a new replica may have begun meanwhile.
@@ -94,13 +95,18 @@ func (c *Cluster) recordLocal(ctx context.Context, coordinator placement.NodeID,
 	return c.checkEpoch(l.epoch) // A copy may have begun from a node whose gap was unknown.
 }
 
-func (c *Cluster) storeRemote(ctx context.Context, to placement.NodeID, o order, body []byte) error {
+func (c *Cluster) storeRemote(ctx context.Context, to placement.NodeID, o order, body []byte, left displaced) error {
+	request, isCounting := o.encode(), c.peers.AllSupport(protocol.Release080)
+	if isCounting {
+		request = o.encodeCounting()
+	}
+
 	s, err := c.peers.Open(ctx, to, storeMethod)
 	if err != nil {
 		return err
 	}
 	defer s.Close()
-	if err = s.Send(o.encode()); err == nil {
+	if err = s.Send(request); err == nil {
 		err = s.Send(body)
 	}
 	if err != nil && !errors.Is(err, io.EOF) { // After io.EOF, Recv returns the handler's response.
@@ -110,7 +116,15 @@ func (c *Cluster) storeRemote(ctx context.Context, to placement.NodeID, o order,
 	if err != nil {
 		return err
 	}
-	return decodeReply(reply)
+	if err := decodeReply(reply); err != nil || !isCounting {
+		return err
+	}
+
+	counts, err := s.Recv(nil)
+	if err != nil {
+		return err
+	}
+	return left.addEncoded(counts)
 }
 
 func (c *Cluster) serveStore(ctx context.Context, _ rpc.Identity, s rpc.Stream) error {
@@ -118,23 +132,29 @@ func (c *Cluster) serveStore(ctx context.Context, _ rpc.Identity, s rpc.Stream) 
 	if err != nil {
 		return err
 	}
-	o, err := decodeOrder(msg)
+	o, isCounting, err := decodeStoreOrder(msg)
 	if err != nil {
 		return &rpc.Error{Code: rpc.Invalid, Text: err.Error()}
 	}
 	memory := c.opts.Limits.Hold()
 	defer memory.Release()
-	reply, err := encodeReply(c.storeLocal(ctx, o, func() ([]chunk.Series, error) {
+	left := displaced{}
+	outcome := c.storeLocal(ctx, o, left, func() ([]chunk.Series, error) {
 		body, err := s.Recv(nil)
 		if err != nil {
 			return nil, err
 		}
 		return bundle.Decode(body, memory.Grow)
-	}))
+	})
+
+	reply, err := encodeReply(outcome)
 	if err != nil {
 		return err
 	}
-	return s.Send(reply)
+	if err := s.Send(reply); err != nil || outcome != nil || !isCounting {
+		return err
+	}
+	return s.Send(left.encode())
 }
 
 func (c *Cluster) recordRemote(ctx context.Context, to placement.NodeID, l loss) error {

@@ -123,7 +123,9 @@ func (s *Sender) Close() {
 func (s *Sender) Result() Result {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return Result{Samples: s.mu.result.Samples, Rejected: slices.Clone(s.mu.result.Rejected)}
+	result := s.mu.result
+	result.Rejected = slices.Clone(result.Rejected)
+	return result
 }
 
 // dispatch starts to send the batch as soon as a request may begin.

@@ -18,6 +18,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/limit"
 	"github.com/barograph-db/barograph/storage/bundle"
 	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/httpretry"
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
@@ -65,7 +66,7 @@ func TestPermanentErrors(t *testing.T) {
 		for _, err := range []error{described, sent} {
 			require.Error(t, err)
 			require.Equal(t, unsupported, errors.Is(err, ErrUnsupported), err)
-			require.False(t, Temporary(err))
+			require.False(t, httpretry.Temporary(err))
 			require.NotContains(t, err.Error(), "\x1b")
 		}
 		require.Equal(t, 2, requests)
@@ -229,7 +230,7 @@ func TestRetries(t *testing.T) {
 		defer s.Close()
 		require.NoError(t, s.Add(all[0]))
 		require.ErrorContains(t, s.Flush(), errDisk.Error())
-		require.True(t, Temporary(s.Flush()))
+		require.True(t, httpretry.Temporary(s.Flush()))
 		require.Equal(t, time.Minute, time.Since(began))
 		require.ErrorContains(t, s.Add(all[1]), "giving up")
 		require.Zero(t, s.Result().Samples)

@@ -34,6 +34,7 @@ const testRetention = 30 * 24 * time.Hour
 type world struct {
 	sync.Mutex // guards the changing fields of all nodes
 	nodes      []*node
+	cluster    *peerstest.Cluster
 }
 
 // node implements the Peers, the Member and the Store of one node.
@@ -46,6 +47,8 @@ type node struct {
 	deletion uint64
 	samples  map[string]int // how often each sample was stored
 	losses   map[placement.NodeID]series.Span
+	// displaces is the number of samples of each series that the node reports as displaced.
+	displaces int64
 	// onStore and onLoss are called first, without the lock; they may be nil.
 	onStore func(context.Context) error
 	onLoss  func() error
@@ -56,12 +59,12 @@ func newWorld(t testing.TB, placed, spare int, limits limit.Options) *world {
 	p, err := placement.Bootstrap(4, 3, peerstest.Members(placed))
 	require.NoError(t, err)
 
-	w, cluster := &world{}, peerstest.New(p)
+	w := &world{cluster: peerstest.New(p)}
 	for range placed + spare {
-		n := &node{Node: cluster.Add(), world: w, samples: map[string]int{}, losses: map[placement.NodeID]series.Span{}}
+		n := &node{Node: w.cluster.Add(), world: w, samples: map[string]int{}, losses: map[placement.NodeID]series.Span{}}
 		n.limits, err = limit.New(limits, nil)
 		require.NoError(t, err)
-		c := NewCluster(ClusterOptions{Peers: n, Member: n, Store: n.store, Limits: n.limits, Logger: slog.New(slog.DiscardHandler)})
+		c := NewCluster(ClusterOptions{Peers: n, Member: n, Backfill: n.store, Limits: n.limits, Logger: slog.New(slog.DiscardHandler)})
 		n.handler = NewHandler(c, intake.New(n.limits, nil), HandlerOptions{
 			ClusterID: func() string { return "id" }, MaxFuture: 10 * time.Minute,
 			Retention: func() time.Duration { return testRetention }, RawRetention: func() time.Duration { return 24 * time.Hour },
@@ -126,7 +129,12 @@ func (n *node) AfterDeletion(_ context.Context, number uint64, f func(uint64) er
 	return f(n.LastDeletion())
 }
 
-func (n *node) store(ctx context.Context, all []chunk.Series) error {
+func (n *node) store(ctx context.Context, all []chunk.Series, displaced func(series.Fingerprint, int64)) error {
+	if n.displaces > 0 {
+		for _, s := range all {
+			displaced(s.Fingerprint, n.displaces)
+		}
+	}
 	if n.onStore != nil {
 		if err := n.onStore(ctx); err != nil {
 			return err

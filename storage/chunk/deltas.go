@@ -124,14 +124,17 @@ func appendSums(dst, chunks []Chunk, width int64) ([]Chunk, error) {
 }
 
 // appendMissingSums appends the wanted histograms and sums of theirs that no sum of ours contains.
-func appendMissingSums(dst, theirs, ours []Chunk, wanted func(t int64) bool) ([]Chunk, error) {
+func (m *Comparison) appendMissingSums(dst, theirs, ours []Chunk, wanted func(t int64) bool) ([]Chunk, error) {
 	own, err := readSums(slices.DeleteFunc(slices.Clone(ours), func(c Chunk) bool { return c.Enc.Float() }))
 	if err != nil {
 		return dst, err
 	}
 	for i := 1; i < len(own); i++ { // Each then says how far all up to it reach.
-		own[i].MaxT = max(own[i].MaxT, own[i-1].MaxT)
+		if own[i].MaxT <= own[i-1].MaxT {
+			own[i] = own[i-1]
+		}
 	}
+	contained := map[Interval]containedDeltas{}
 	var it Iterator
 	for i, c := range theirs {
 		var b Builder
@@ -141,7 +144,13 @@ func appendMissingSums(dst, theirs, ours []Chunk, wanted func(t int64) bool) ([]
 				from = s.ST + 1
 			}
 			next, _ := slices.BinarySearchFunc(own, from+1, func(p partialSum, t int64) int { return cmp.Compare(p.MinT, t) })
-			if !wanted(s.T) || s.Stale() || next > 0 && own[next-1].MaxT >= s.T {
+			isContained := next > 0 && own[next-1].MaxT >= s.T
+			if isContained && own[next-1].MinT < own[next-1].MaxT && !s.Stale() {
+				sum := own[next-1]
+				earlier := contained[sum.Interval]
+				contained[sum.Interval] = containedDeltas{samples: earlier.samples + 1, theirs: earlier.theirs + floatsOf(s).Count, ours: sum.h.Count}
+			}
+			if !wanted(s.T) || s.Stale() || isContained {
 				continue
 			}
 			if err := b.Append(s); err != nil {
@@ -155,5 +164,6 @@ func appendMissingSums(dst, theirs, ours []Chunk, wanted func(t int64) bool) ([]
 			return dst, err
 		}
 	}
+	m.Displaced += displacedDeltas(contained)
 	return dst, nil
 }

@@ -24,6 +24,9 @@ type Comparison struct {
 	MaxWidth int64
 	// Ignored counts the samples in such windows beyond those that we have.
 	Ignored int64
+	// Displaced counts their samples that are left out because of a window, unless we evidently have them. A window of theirs counts
+	// with its first and its last sample.
+	Displaced int64
 
 	theirs, ours Iterator
 	extents      []Interval
@@ -100,15 +103,17 @@ type held struct {
 	width       int64
 	first, last int64 // of the samples, if there are any
 	count       int64
-	latest      int64 // of a sample or a stale marker
+	latest      int64      // of a sample or a stale marker
+	values      aggregates // of floats
 }
 
 func (h *held) add(o held) {
 	switch {
 	case o.count == 0:
 	case h.count == 0:
-		h.first, h.last = o.first, o.last
+		h.first, h.last, h.values = o.first, o.last, o.values
 	default:
+		h.addValues(o)
 		h.first, h.last = min(h.first, o.first), max(h.last, o.last)
 	}
 	h.count, h.latest = h.count+o.count, max(h.latest, o.latest)
@@ -139,7 +144,7 @@ func heldWindows(ours []Chunk, width int64) (all []held, err error) {
 		}
 		own := cmp.Or(c.Width(), width)
 		for i := range ws {
-			all = appendHeld(all, held{width: own, first: ws[i].FirstT, last: ws[i].LastT, count: int64(ws[i].Count), latest: ws[i].LastT})
+			all = appendHeld(all, heldWindow(&ws[i], own))
 		}
 	}
 	return all, nil
@@ -171,12 +176,12 @@ func (h *held) position(first, last int64) int {
 	return inside
 }
 
-// needs returns which of their samples are needed, given their number in each position. Those on both sides of ours would be
+// needs returns which of their samples are needed, given those in each position. Those on both sides of ours would be
 // downsampled to a window that overlaps ours. So they are taken with those between them if that can replace our window, and
 // otherwise only one side is.
-func (h *held) needs(theirs [3]int64) [3]bool {
-	both := theirs[before] > 0 && theirs[after] > 0
-	all := theirs[inside] > h.count || both && theirs[inside] == h.count
+func (h *held) needs(theirs [3]held) [3]bool {
+	both := theirs[before].count > 0 && theirs[after].count > 0
+	all := theirs[inside].count > h.count || both && theirs[inside].count == h.count
 	return [3]bool{before: true, inside: all, after: all || !both}
 }
 
@@ -197,17 +202,24 @@ func (m *Comparison) appendWindows(dst, theirs, ours []Chunk, width int64) ([]Ch
 	var missing []Window
 	for ws = joinWindows(ws, width); len(ws) > 0; {
 		window, h := heldAt(own, ws[0].FirstT, width)
-		n, counts := 0, [3]int64{}
+		n, byPosition := 0, [3]held{}
 		for ; n == 0 || n < len(ws) && ws[n].FirstT <= window.MaxT; n++ {
-			counts[h.position(ws[n].FirstT, ws[n].LastT)] += int64(ws[n].Count)
+			byPosition[h.position(ws[n].FirstT, ws[n].LastT)].add(heldWindow(&ws[n], width))
 		}
-		needs := h.needs(counts)
+		needs := h.needs(byPosition)
+		displaced := h.displaces(byPosition, needs)
 		for _, w := range ws[:n] {
+			at, kept := h.position(w.FirstT, w.LastT), int64(min(w.Count, 2))
 			switch {
 			case w.LastT < m.Mint || w.FirstT > m.Maxt:
-			case w.Count == 0 && w.LastT <= h.latest, w.Count > 0 && !needs[h.position(w.FirstT, w.LastT)]:
+			case w.Count == 0 && w.LastT <= h.latest:
+			case w.Count > 0 && !needs[at]:
+				if displaced[at] {
+					m.Displaced += kept
+				}
 			case anyWithin(finer, Interval{w.FirstT, w.LastT}.Widen(width)):
 				m.Ignored += max(int64(w.Count)-h.count, 0)
+				m.Displaced += kept
 			default:
 				missing = append(missing, w)
 			}
@@ -260,7 +272,7 @@ func anyWithin(times []int64, in Interval) bool {
 type verdict struct {
 	held
 	Interval
-	needed [3]bool
+	needed, displaced [3]bool
 }
 
 // judge returns a verdict for each of our windows, in order.
@@ -277,16 +289,17 @@ func (m *Comparison) judge(theirs, ours []Chunk) ([]verdict, error) {
 	it.Reset(theirs)
 	typ := it.Next()
 	for i, h := range own {
-		window, counts := h.window(), [3]int64{}
+		window, byPosition := h.window(), [3]held{}
 		for ; typ != chunkenc.ValNone && it.AtT() <= window.MaxT; typ = it.Next() {
 			if typ != chunkenc.ValFloat {
 				continue
 			}
 			if t, v := it.At(); t >= window.MinT && !isMark(v) {
-				counts[h.position(t, t)]++
+				byPosition[h.position(t, t)].add(heldSample(t, v))
 			}
 		}
-		verdicts[i] = verdict{h, window, h.needs(counts)}
+		needed := h.needs(byPosition)
+		verdicts[i] = verdict{h, window, needed, h.displaces(byPosition, needed)}
 	}
 	return verdicts, it.Err()
 }
@@ -335,7 +348,7 @@ func (m *Comparison) appendSamples(dst, theirs, ours []Chunk, width int64) ([]Ch
 		isFloat := func(c Chunk) bool { return c.Enc.Float() }
 		finer, err := m.protected(ours, width)
 		if err == nil {
-			dst, err = appendMissingSums(dst, slices.DeleteFunc(slices.Clone(theirs), isFloat), ours, func(t int64) bool {
+			dst, err = m.appendMissingSums(dst, slices.DeleteFunc(slices.Clone(theirs), isFloat), ours, func(t int64) bool {
 				return m.Mint <= t && t <= m.Maxt && !anyWithin(finer, Interval{t, t}.Widen(width))
 			})
 		}
@@ -372,6 +385,9 @@ func (m *Comparison) appendSamples(dst, theirs, ours []Chunk, width int64) ([]Ch
 		case typ == chunkenc.ValFloat && len(verdicts) > 0 && verdicts[0].MinT <= t:
 			v := &verdicts[0]
 			at := v.position(t, t)
+			if v.displaced[at] && !s.Stale() {
+				m.Displaced++
+			}
 			if s.Stale() && t <= v.latest || !v.needed[at] {
 				continue
 			}

@@ -16,8 +16,8 @@ import (
 func (s *stack) openBulk(*scope) error {
 	opts := bulk.ClusterOptions{
 		Peers: s.peers, Limits: s.limits, WaitForMerges: s.db.WaitForMerges, Logger: s.logger, Registerer: s.registry,
-		Store: func(ctx context.Context, all []chunk.Series) error {
-			_, err := s.db.Backfill(ctx, all)
+		Backfill: func(ctx context.Context, all []chunk.Series, displaced func(series.Fingerprint, int64)) error {
+			_, err := s.db.BackfillWith(ctx, all, displaced)
 			return err
 		},
 	}

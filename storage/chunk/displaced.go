@@ -1,0 +1,126 @@
+package chunk
+
+import (
+	"math"
+	"slices"
+)
+
+// roundingTolerance is the relative difference up to which two values count as the same. Sums depend on the order of their terms,
+// and VictoriaMetrics rounds samples to 12 digits.
+const roundingTolerance = 1e-10
+
+// aggregates are the values that a window keeps of its samples.
+type aggregates struct{ first, last, least, most, sum float64 }
+
+func heldSample(t int64, v float64) held {
+	return held{first: t, last: t, count: 1, latest: t, values: aggregates{first: v, last: v, least: v, most: v, sum: v}}
+}
+
+func heldWindow(w *Window, width int64) held {
+	values := aggregates{first: w.First, last: w.Last, least: w.Least, most: w.Most, sum: w.Sum}
+	return held{width: width, first: w.FirstT, last: w.LastT, count: int64(w.Count), latest: w.LastT, values: values}
+}
+
+// addValues is the part of add for two sets of samples that are not empty. It must come before their times are joined.
+func (h *held) addValues(o held) {
+	v := &h.values
+	if o.first < h.first {
+		v.first = o.values.first
+	}
+	if o.last > h.last {
+		v.last = o.values.last
+	}
+	if o.values.least < v.least || math.IsNaN(v.least) {
+		v.least = o.values.least
+	}
+	if o.values.most > v.most || math.IsNaN(v.most) {
+		v.most = o.values.most
+	}
+	v.sum += o.values.sum
+}
+
+// displaces returns the positions whose samples are left out although we do not have them. needed is the result of needs.
+func (h *held) displaces(theirs [3]held, needed [3]bool) [3]bool {
+	return [3]bool{inside: !needed[inside] && !h.includes(theirs[inside]), after: !needed[after]}
+}
+
+// includes reports whether other samples are evidently among those of the window: they add up to it, or they are its beginning or
+// its end. In doubt they are not.
+func (h *held) includes(o held) bool {
+	ours, theirs := h.values, o.values
+	sameFirst := o.first == h.first && nearlyEqual(theirs.first, ours.first, math.Abs(ours.first))
+	sameLast := o.last == h.last && nearlyEqual(theirs.last, ours.last, math.Abs(ours.last))
+	magnitude := max(math.Abs(ours.least), math.Abs(ours.most))
+
+	switch {
+	case o.count == 0:
+		return true
+	case o.count == h.count:
+		sameExtremes := nearlyEqual(theirs.least, ours.least, magnitude) && nearlyEqual(theirs.most, ours.most, magnitude)
+		return sameFirst && sameLast && sameExtremes && nearlyEqual(theirs.sum, ours.sum, magnitude*float64(h.count))
+	case o.count == 1:
+		return sameFirst || sameLast
+	case o.count == 2 && sameFirst && sameLast:
+		return true
+	}
+
+	// A copy may end in the middle of a window. If the window has no hole at the interval of their samples, they cannot fill one.
+	interval := float64(o.last-o.first) / float64(o.count-1)
+	hasNoHole := math.Round(float64(h.last-h.first)/interval)+1 == float64(h.count)
+	margin := roundingTolerance * magnitude
+	exceedsExtremes := theirs.least < ours.least-margin || theirs.most > ours.most+margin
+	return (sameFirst || sameLast) && hasNoHole && !exceedsExtremes
+}
+
+// nearlyEqual compares two values that have been computed from numbers of some magnitude.
+func nearlyEqual(a, b, magnitude float64) bool {
+	return !Changed(a, b) || !math.IsInf(magnitude, 0) && math.Abs(a-b) <= roundingTolerance*magnitude
+}
+
+// containedDeltas has their histograms of deltas that lie within one of our sums.
+type containedDeltas struct {
+	samples int64
+	// theirs and ours are the numbers of observations.
+	theirs, ours float64
+}
+
+// displacedDeltas returns the number of histograms that do not add up to the sums that contain them.
+func displacedDeltas(bySum map[Interval]containedDeltas) (n int64) {
+	for _, c := range bySum {
+		if !nearlyEqual(c.theirs, c.ours, c.ours) {
+			n += c.samples
+		}
+	}
+	return n
+}
+
+// DisplacedAmong is Comparison.Displaced for the chunks of one copy, whose windows may overlap its other samples. They must be sorted
+// by MinT.
+func DisplacedAmong(chunks []Chunk) (int64, error) {
+	isWindows := func(c Chunk) bool { return c.Enc == Windows }
+	if !slices.ContainsFunc(chunks, isWindows) || !AnyOverlap(chunks) {
+		return 0, nil
+	}
+	samples := slices.DeleteFunc(slices.Clone(chunks), isWindows)
+	windows := slices.DeleteFunc(slices.Clone(chunks), func(c Chunk) bool { return !isWindows(c) })
+
+	m := Comparison{Mint: math.MinInt64, Maxt: math.MaxInt64, MaxWidth: math.MaxInt64}
+	if _, err := m.Missing(samples, windows); err != nil {
+		return 0, err
+	}
+
+	// Comparing only neighbours bounds the work. Either may displace the other, or both if their counts are equal.
+	displaced := m.Displaced
+	for i := 1; i < len(windows); i++ {
+		var most int64
+		for _, pair := range [][2]int{{i, i - 1}, {i - 1, i}} {
+			m.Displaced = 0
+			if _, err := m.Missing([]Chunk{windows[pair[0]]}, []Chunk{windows[pair[1]]}); err != nil {
+				return 0, err
+			}
+			most = max(most, m.Displaced)
+		}
+		displaced += most
+	}
+	return displaced, nil
+}
