@@ -8,7 +8,7 @@
 // A catalog holds nothing that changes with each sample, so an idle cluster always has the same one. The values of pushed
 // groups and the state of alerting rules are read from the samples instead. A catalog is therefore imported after its samples.
 //
-// A Snapshot describes a snapshot directory: its cluster, its node and the shards that it holds.
+// A Snapshot describes a snapshot directory: its cluster, its node and the shards that it holds. A SnapshotCoverage says what it lacks.
 //
 // docs/formats/catalog.md defines the encodings. An Importer and an Origin are safe for concurrent use.
 package catalog

@@ -69,6 +69,7 @@ func (o *Origin) Restore(ctx context.Context, im *Importer) {
 		o.logger.Warn("The snapshot was taken while its node was catching up, so it may lack samples; import the snapshots of other nodes with barograph import",
 			"node", s.NodeName)
 	}
+	o.logCoverage()
 	c, err := ReadSnapshotCatalog(o.fs, o.dir)
 	if err != nil {
 		o.logger.Error("Could not read the catalog of the snapshot in the data directory; its rule groups, pushed groups and metadata are not restored", "err", err)
@@ -82,8 +83,21 @@ func (o *Origin) Restore(ctx context.Context, im *Importer) {
 			return
 		}
 	}
-	if err := errors.Join(o.remove(FileName), o.imported(nil)); err != nil {
+	if err := errors.Join(o.remove(FileName), o.remove(CoverageFile), o.imported(nil)); err != nil {
 		o.logger.Error("Could not delete the files of the snapshot in the data directory; the next start restores its groups again", "err", err)
+	}
+}
+
+// logCoverage says what the node of the snapshot lacked.
+func (o *Origin) logCoverage() {
+	c, err := ReadSnapshotCoverage(o.fs, o.dir)
+	if err != nil {
+		o.logger.Error("Could not read the coverage of the snapshot in the data directory; it is unknown whether samples are missing", "err", err)
+		return
+	}
+	if c != nil && !c.Cluster.Merge(c.Replica).Complete() {
+		o.logger.Error("This node was started on a snapshot whose node lacked samples; restore a backup if you have one",
+			"missing", c.Cluster.Merge(c.Replica).String())
 	}
 }
 
@@ -118,7 +132,7 @@ func (o *Origin) Discard() error {
 	o.writing.Lock()
 	defer o.writing.Unlock()
 	o.snapshot.Store(nil)
-	return errors.Join(o.remove(FileName), o.remove(SnapshotFile))
+	return errors.Join(o.remove(FileName), o.remove(CoverageFile), o.remove(SnapshotFile))
 }
 
 // imported records that the samples of other snapshots have been added.

@@ -2,14 +2,17 @@ package node
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/barograph-db/barograph/cluster/completeness"
+	"github.com/barograph-db/barograph/cluster/protocol"
+	"github.com/barograph-db/barograph/cmd/barograph/internal/losses"
 	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// snapshot creates a snapshot of this node's storage, and adds its description and the catalog.
+// snapshot creates a snapshot of this node's storage, and adds its description, its coverage, its version and the catalog.
 func (s *stack) snapshot(ctx context.Context, skipHead bool) (string, error) {
 	c, err := s.readCatalog(ctx)
 	if err != nil { // A snapshot must be possible without a Raft quorum, too.
@@ -19,12 +22,24 @@ func (s *stack) snapshot(ctx context.Context, skipHead bool) (string, error) {
 			return "", err
 		}
 	}
-	about := s.describeSnapshot()
+	about, lacks := s.describeSnapshot(), s.snapshotCoverage()
 	return s.db.SnapshotWith(ctx, skipHead, func(dir string) error {
 		p := s.peers.Placement() // A shard may have moved away meanwhile.
 		about.Shards = slices.DeleteFunc(about.Shards, func(shard int) bool { return !p.HoldsComplete(series.Shard(shard), s.peers.Self()) })
-		return catalog.WriteSnapshot(s.cfg.disk, dir, about, c)
+
+		// The version names no cluster, so it counts for a standalone node too. A new cluster takes it from the node with the samples.
+		version := protocol.Cached{Version: (*s.versioned.Load()).Version()}
+		return errors.Join(version.Save(s.cfg.disk, dir), lacks.Save(s.cfg.disk, dir), catalog.WriteSnapshot(s.cfg.disk, dir, about, c))
 	})
+}
+
+// snapshotCoverage returns what a snapshot would lack at the moment.
+func (s *stack) snapshotCoverage() catalog.SnapshotCoverage {
+	lacks := catalog.CoverageOfSnapshot(s.retainedCoverage())
+	if s.member != nil {
+		lacks.Replica = lacks.Replica.Merge(losses.OfGaps(s.member.repairer.Gaps()))
+	}
+	return lacks
 }
 
 func (s *stack) describeSnapshot() *catalog.Snapshot {

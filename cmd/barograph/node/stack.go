@@ -153,6 +153,9 @@ func (s *stack) openStorage(c *scope) (err error) {
 	}
 	c.onStop(s.db.Close)
 	s.monitor.WatchCollisions(s.db.Colliding)
+	if err := s.assumeSnapshotVersion(); err != nil {
+		return err
+	}
 
 	s.lastLoss = losses.OpenLatest(s.cfg.disk, s.cfg.Storage.Path, s.logger)
 	if s.cfg.Cluster.Name == "" {

@@ -33,6 +33,22 @@ func (s *stack) readVersion(*scope) (err error) {
 	return nil
 }
 
+// assumeSnapshotVersion gives a snapshot without a version that of this release. It may be in the formats of any release up to this
+// one, so no rollback can be offered.
+func (s *stack) assumeSnapshotVersion() error {
+	restored, err := s.db.Restored()
+	isSnapshot := err != nil || !restored.IsZero()
+	if !isSnapshot || s.cachedVersion.Version != 0 || s.cfg.release() < protocol.Release080 {
+		return nil
+	}
+
+	s.cachedVersion = protocol.Cached{Version: s.cfg.release()}
+	if err := s.cachedVersion.Save(s.cfg.disk, s.cfg.Storage.Path); err != nil {
+		return fmt.Errorf("record the version of the snapshot: %w", err)
+	}
+	return nil
+}
+
 // marker returns the content of markerFile.
 func (n *Node) marker() upgrade.Tenure {
 	return upgrade.Tenure{Protocol: min(n.tenure.Protocol, protocol.Release050), Since: n.tenure.Since}

@@ -1,0 +1,54 @@
+package node
+
+import (
+	"net/http"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/cluster/protocol"
+	"github.com/barograph-db/barograph/ingest/catalog"
+)
+
+func TestRollbackOnASnapshot(t *testing.T) {
+	const text = "barograph: {" + quiet + "}"
+	for name, c := range map[string]struct {
+		protocol     uint8
+		lacksVersion bool
+		wantRelease  string
+	}{
+		"this release":      {protocol: protocol.Current, wantRelease: protocol.Release(protocol.Current)},
+		"before finalizing": {protocol: protocol.Release070, wantRelease: "0.7.0"},
+		"without a version": {protocol: protocol.Release070, lacksVersion: true, wantRelease: protocol.Release(protocol.Current)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			cfg := testConfig(t, text)
+			cfg.Web.EnableAdminAPI, cfg.protocol = true, c.protocol
+			r := start(t, cfg)
+			_, response := r.do(http.MethodPost, "/api/v1/admin/tsdb/snapshot", "")
+			require.NoError(t, r.stop())
+
+			restored := testConfig(t, text)
+			dir := restored.Storage.Path
+			require.NoError(t, os.Rename(filepath.Join(cfg.Storage.Path, snapshotsDir, snapshotName(t, response)), dir))
+			lacks, err := catalog.ReadSnapshotCoverage(vfs.Default, dir)
+			require.NoError(t, err)
+			require.Equal(t, &catalog.SnapshotCoverage{}, lacks)
+			if c.lacksVersion {
+				require.NoError(t, os.Remove(filepath.Join(dir, "version")))
+			}
+
+			// Only the first start knows that the directory is a snapshot.
+			for range 2 {
+				r = start(t, restored)
+				status := r.node.upgradeStatus()
+				require.Equal(t, c.wantRelease, status.Version)
+				require.Equal(t, c.wantRelease == protocol.Release(protocol.Current), status.Finalized)
+				require.NoError(t, r.stop())
+			}
+		})
+	}
+}
