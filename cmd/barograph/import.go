@@ -16,8 +16,8 @@ import (
 	"github.com/alecthomas/kingpin/v2"
 
 	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
+	"github.com/barograph-db/barograph/cmd/barograph/dirimport"
 	"github.com/barograph-db/barograph/ingest/bulk"
-	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/httpretry"
 	"github.com/barograph-db/barograph/storage/textfile"
 )
@@ -31,16 +31,20 @@ func importCommand(app *kingpin.Application) command {
 		extra  []string
 		dirs   dirFlags
 		from   urlFlags
+
+		allowMissing bool
 	)
 	t.register(clause)
 	clause.Flag("format", "Format of the file: auto, text or openmetrics. With auto, a name with .om or .openmetrics means OpenMetrics, and otherwise the content decides.").
 		Default("auto").EnumVar(&format, "auto", "text", "openmetrics")
 	clause.Flag("label", "Label to add to every series. Can be repeated.").PlaceHolder("NAME=VALUE").StringsVar(&extra)
+	clause.Flag("allow-missing", "Exit with 0 even if a Barograph source lacks samples, or if downsampled windows leave no room for some.").BoolVar(&allowMissing)
 	dirs.register(clause)
 	from.register(clause)
 	clause.Arg("file", "File to import, optionally compressed with gzip or zstd, or a Pushgateway's response to GET /api/v1/metrics, to push its groups. "+
 		"Use - for standard input. Instead of a file, give one or more directories: snapshots, Thanos blocks, or the data directories of stopped "+
-		"Barograph or Prometheus servers. Or give the URL of a running Prometheus, Mimir, Cortex or VictoriaMetrics.").Required().StringsVar(&paths)
+		"Barograph or Prometheus servers. Or give the URL of a running Barograph, Prometheus, Mimir, Cortex or VictoriaMetrics.").
+		Required().StringsVar(&paths)
 	return command{clause: clause, run: func(s streams) error {
 		defer t.remindOfOtherSite(s)
 		kind, err := kindOfInput(paths)
@@ -57,13 +61,14 @@ func importCommand(app *kingpin.Application) command {
 			}
 			return fmt.Errorf("--%s works only with data directories or a URL", dirs.used())
 		case kind == fileInput:
-			return importFile(s, &t, upload{path: paths[0], format: format, labels: extra})
+			return importFile(s, &t, upload{path: paths[0], format: format, labels: extra, allowMissing: allowMissing})
 		}
 
 		opts, err := dirs.options(extra)
 		if err != nil {
 			return err
 		}
+		opts.AllowMissing = allowMissing
 		if kind == dirInput {
 			opts.Paths = paths
 		} else if opts.Source, err = from.options(paths[0]); err != nil {
@@ -80,6 +85,8 @@ type upload struct {
 	labels []string
 	// inParts sends it in several requests.
 	inParts bool
+	// allowMissing only warns of samples that downsampled windows displace.
+	allowMissing bool
 }
 
 // contentType returns the type of the request. If it has no version, the server detects the format from the text.
@@ -152,7 +159,7 @@ func (u upload) send(client *apiclient.Client, req *http.Request) (*apiclient.Re
 	if u.inParts {
 		return sendInParts(client, req)
 	}
-	resp, err := client.Caller(coverage.Command, httpretry.Once()).Send(req, apiclient.Limits{Timeout: apiclient.NoTimeout})
+	resp, err := client.Caller(apiclient.NoSamples, httpretry.Once()).Send(req, apiclient.Limits{Timeout: apiclient.NoTimeout})
 	if exceedsProxyLimit(resp) {
 		return nil, errProxyLimit
 	}
@@ -224,7 +231,19 @@ func uploadFile(s streams, t *target, u upload) error {
 	if !apiclient.Denied(resp.StatusCode) {
 		fmt.Fprintf(s.out, "sent %s in %s\n", size10(p.sent.Load()), time.Since(p.start).Round(time.Millisecond))
 	}
-	return reportImport(s, resp, chunks)
+	return errors.Join(reportImport(s, resp, chunks), u.reportDisplaced(s, chunks))
+}
+
+// reportDisplaced fails if downsampled windows have displaced samples, unless the user allows that.
+func (u upload) reportDisplaced(s streams, chunks bulk.Result) error {
+	if chunks.Displaced == 0 {
+		return nil
+	}
+	if !u.allowMissing {
+		return fmt.Errorf("import: the server has left out %s. Add --allow-missing to accept that", dirimport.DescribeDisplaced(chunks))
+	}
+	fmt.Fprintf(s.err, "warning: the import lacks %s\n", dirimport.DescribeDisplaced(chunks))
+	return nil
 }
 
 // importCounts is the data of the server's response to an import.
@@ -248,7 +267,7 @@ func reportImport(s streams, resp *apiclient.Response, chunks bulk.Result) error
 	if err != nil {
 		return fmt.Errorf("import: the server answered %s: %s", resp.Status, resp.Text())
 	}
-	fmt.Fprintf(s.out, "stored %s of %s\n", counted(r.Data.Samples+chunks.Samples, "sample"), counted(r.Data.Lines, "line"))
+	fmt.Fprintf(s.out, "stored %s of %s\n", counted(r.Data.Samples+chunks.Stored(), "sample"), counted(r.Data.Lines, "line"))
 	if r.Data.Dropped != nil {
 		printDropped(s.out, *r.Data.Dropped, "sample")
 	} else if r.Data.Samples > 0 {

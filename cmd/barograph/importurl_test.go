@@ -56,7 +56,7 @@ func TestImportFromURL(t *testing.T) {
 		require.Zero(t, code, errOut)
 		require.Contains(t, out, fmt.Sprint("sent ", 3*samplesPerDay, " samples"))
 		require.Contains(t, out, "only in downsampled form")
-		require.Contains(t, errOut, "the source is Barograph")
+		require.Contains(t, out, "by the chunk API of Barograph")
 		require.Equal(t, []string{fmt.Sprint(3 * samplesPerDay)}, to.valuesAt(`count_over_time(took_bucket{le="1.0",site="east",replica=""}[50d])`, time.Now()))
 	}
 	require.Empty(t, to.valuesAt(`count_over_time(other[50d])`, time.Now()))

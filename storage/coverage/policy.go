@@ -8,6 +8,8 @@ type Action string
 const (
 	// Fail returns an error instead of a result.
 	Fail Action = "fail"
+	// FailAtEnd uses the result, and returns an error when all work is done.
+	FailAtEnd Action = "fail at the end"
 	// Wait reads the same samples again later.
 	Wait Action = "wait"
 	// Skip does not keep the result.
@@ -38,16 +40,18 @@ const (
 	PartialRule
 	// RemoteRead is for remote read and federation.
 	RemoteRead
-	// ExportAPI is for the endpoint that barograph export reads.
+	// ExportAPI is for the endpoint that barograph export and barograph import read.
 	ExportAPI
 	// Command is for the commands that store or compare results: export, backfill and compare.
 	Command
-	// AllowMissing is for export and backfill with --allow-missing.
+	// AllowMissing is for export, import and backfill with --allow-missing.
 	AllowMissing
 	// Feed is for backups and standbys. They would take a read without some samples for a deletion.
 	Feed
 	// Move is for the copy of a shard. It must not wait for a dead node, which it may be replacing.
 	Move
+	// Import is for barograph import, whose source may be the last copy of the remaining samples.
+	Import
 )
 
 // table has the action of each policy for each cause.
@@ -65,6 +69,7 @@ var table = [...][len(causes)]Action{
 	AllowMissing: {Fail, Warn, Warn, Warn, Warn, Warn, Warn, Warn},
 	Feed:         {Wait, Wait, Record, Record, Wait, Record, Wait, Proceed},
 	Move:         {Wait, Wait, Proceed, Proceed, Proceed, Proceed, Wait, Proceed},
+	Import:       {Fail, FailAtEnd, FailAtEnd, FailAtEnd, FailAtEnd, FailAtEnd, FailAtEnd, FailAtEnd},
 }
 
 // Action returns what the reader does about a cause. A cause of a later release is treated like Unreachable.

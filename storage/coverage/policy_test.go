@@ -19,9 +19,10 @@ func TestDocsHaveTheTable(t *testing.T) {
 		RemoteRead:   "Remote read and federation",
 		ExportAPI:    "`/api/v1/export/chunks`",
 		Command:      "Export, backfill and compare",
-		AllowMissing: "Export and backfill with `--allow-missing`",
+		AllowMissing: "Export, import and backfill with `--allow-missing`",
 		Feed:         "Backups and standbys",
 		Move:         "Shard moves",
+		Import:       "Import",
 	}
 
 	var want strings.Builder

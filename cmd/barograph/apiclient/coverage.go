@@ -56,6 +56,14 @@ func CoverageOf(header http.Header, body []byte) (coverage.Coverage, error) {
 	return coverage.FromResponse(header, fields.Coverage, fields.Warnings)
 }
 
+// CoverageOfStream returns the coverage of a successful response that has been read to its end. A trailer replaces the header.
+func CoverageOfStream(resp *http.Response) (coverage.Coverage, error) {
+	if resp.Trailer.Get(coverage.Header) != "" {
+		return coverage.FromResponse(resp.Trailer, coverage.Coverage{}, nil)
+	}
+	return coverage.FromResponse(resp.Header, coverage.Coverage{}, nil)
+}
+
 // CommandPolicy returns the policy of a command with the flag --allow-missing.
 func CommandPolicy(allowMissing bool) coverage.Policy {
 	if allowMissing {

@@ -12,18 +12,26 @@ import (
 	"github.com/barograph-db/barograph/ingest/catalog"
 )
 
-// readSnapshot reads the description and the catalog of a store that is a snapshot.
+// readSnapshot reads the description, the coverage and the catalog of a store that is a snapshot.
 func (im *importer) readSnapshot(s *store) {
 	snapshot, err := catalog.ReadSnapshot(vfs.Default, s.path)
 	if err != nil {
 		s.lost(fmt.Errorf("the description of the snapshot, so its shards were not checked: %w", err))
 	} else if snapshot != nil {
-		im.snapshots = append(im.snapshots, snapshot)
+		im.snapshots, s.replica = append(im.snapshots, snapshot), snapshot
 		if snapshot.CatchingUp {
 			im.warn("node %q was still catching up when %s was taken, so some samples may be missing; "+
 				"import the snapshots of other replicas too", snapshot.NodeName, s.path)
 		}
 	}
+
+	lacks, err := catalog.ReadSnapshotCoverage(vfs.Default, s.path)
+	if err != nil {
+		s.lost(fmt.Errorf("the coverage of the snapshot, so samples may be missing: %w", err))
+	} else if lacks != nil {
+		s.lacks.Cluster, s.lacks.Replica = s.lacks.Cluster.Merge(lacks.Cluster), s.lacks.Replica.Merge(lacks.Replica)
+	}
+
 	if im.SamplesOnly {
 		return
 	}

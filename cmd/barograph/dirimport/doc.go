@@ -20,7 +20,8 @@
 // receiver may reject out-of-order samples.
 //
 // The state of Prometheus' alerts is sent before the samples. Metadata, exemplars and the catalogs of snapshots follow
-// them. Data that cannot be read or is rejected does not stop the import: it is listed in the error at the end.
+// them. Data that cannot be read or is rejected does not stop the import: it is listed in the error at the end. So is what a
+// Barograph source is known to lack, and what the downsampled windows of the server displace (missing.go).
 //
 // An import from a running server also reads what the target already has: to warn if both have scraped the same time (overlap.go),
 // and to undo VictoriaMetrics' rounding where the two meet (seam.go).

@@ -88,6 +88,7 @@ func Run(ctx context.Context, opts Options) (err error) {
 		err = im.stopped(ctx, err)
 	}
 	im.warnOfMissingShards()
+	im.reportSources()
 	return errors.Join(im.losses.err(), err)
 }
 
@@ -235,7 +236,7 @@ func (im *importer) sendSamples(ctx context.Context, extents []extent) error {
 	to.Close()
 	endBar()
 	result := to.Result()
-	fmt.Fprintf(im.Out, "sent %d samples in %s\n", result.Samples, time.Since(im.began).Round(time.Millisecond))
+	fmt.Fprintf(im.Out, "sent %d samples in %s\n", result.Stored(), time.Since(im.began).Round(time.Millisecond))
 	if im.source != nil && im.source.Duplicates() > 0 {
 		fmt.Fprintf(im.Out, "The source has several samples for some timestamps. One of each is kept, and %d are left out.\n", im.source.Duplicates())
 	}
@@ -251,6 +252,9 @@ func (im *importer) sendSamples(ctx context.Context, extents []extent) error {
 	}
 	for _, r := range result.Rejected {
 		im.losses.add("%s that the server rejected: %s: %s: %s", counted(r.Samples, "sample"), r.ID, r.Message, r.First)
+	}
+	if result.Displaced > 0 {
+		im.reportMissing(DescribeDisplaced(result))
 	}
 	if err := fallback.rejections(); err != nil {
 		im.losses.add("%v", err)

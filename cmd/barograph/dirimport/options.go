@@ -20,7 +20,7 @@ const defaultBufferBytes = 48 << 20
 type Options struct {
 	// Paths are data directories, snapshots or single blocks.
 	Paths []string
-	// Source is a running server to copy from. Its Warn and Lost are ignored.
+	// Source is a running server to copy from. Its ReadChunks, Policy, Warn and Lost are ignored.
 	Source *urlsource.Options
 	Server Server
 
@@ -43,6 +43,8 @@ type Options struct {
 	KeepBounds bool
 	// SamplesOnly leaves out the catalogs of snapshots.
 	SamplesOnly bool
+	// AllowMissing only warns of samples that a source is known to lack, and of those that a downsampled window displaces.
+	AllowMissing bool
 
 	// Out receives the results, and Err the warnings. By default, both are discarded.
 	Out, Err io.Writer

@@ -12,8 +12,10 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/prometheus/prometheus/model/labels"
 
+	nodelosses "github.com/barograph-db/barograph/cmd/barograph/internal/losses"
 	"github.com/barograph-db/barograph/cmd/barograph/overlay"
 	"github.com/barograph-db/barograph/cmd/barograph/spool"
+	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/storage"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
@@ -38,6 +40,10 @@ type store struct {
 	lost   func(error)
 	budget int   // bytes for one piece
 	bits   uint8 // The previous time range was read in 1<<bits pieces.
+
+	// lacks is what its node is known to have lacked, and replica which shards it had. That is nil if it is unknown.
+	lacks   catalog.SnapshotCoverage
+	replica *catalog.Snapshot
 }
 
 // openStore opens a store without changing it.
@@ -45,8 +51,10 @@ func openStore(path string, lost func(error)) (*store, error) {
 	s := &store{path: path, lost: func(err error) { lost(fmt.Errorf("%s: %w", path, err)) }}
 	var opened atomic.Bool // From then on, reads return their errors.
 	defer opened.Store(true)
+	fs := overlay.New(vfs.Default)
+	dir := nodelosses.OpenDirectory(fs, path)
 	db, err := storage.Open(path, storage.Options{
-		FS: overlay.New(vfs.Default), Retention: allTimes, CacheBytes: storeCacheBytes,
+		FS: fs, Retention: allTimes, CacheBytes: storeCacheBytes,
 		Events: storage.Events{
 			WAL: wal.Events{Damaged: func(d wal.Damage) { lost(fmt.Errorf("%s: corrupt records of the write-ahead log", d.Path)) }},
 			Damaged: func(d storage.DamageInfo) {
@@ -60,7 +68,27 @@ func openStore(path string, lost func(error)) (*store, error) {
 		return nil, fmt.Errorf("open %s: %w", path, err)
 	}
 	s.db = db
+	s.readLosses(dir)
 	return s, nil
+}
+
+// readLosses reads what the files of a data directory say. A snapshot has none of them.
+func (s *store) readLosses(dir nodelosses.Directory) {
+	var err error
+	if s.lacks.Cluster, s.lacks.Replica, err = dir.Losses(s.db.Loss(), time.Now()); err != nil {
+		s.lost(fmt.Errorf("the record of its losses, so samples may be missing: %w", err))
+	}
+
+	m, ok := dir.Member()
+	if !ok {
+		return
+	}
+	s.replica = &catalog.Snapshot{ClusterID: m.ClusterID.String(), NodeID: m.NodeID.String(), ShardCount: len(m.Placement.Shards)}
+	for shard := range m.Placement.Shards {
+		if m.Placement.HoldsComplete(series.Shard(shard), m.NodeID) {
+			s.replica.Shards = append(s.replica.Shards, shard)
+		}
+	}
 }
 
 func (s *store) extents() (all []extent) {

@@ -14,6 +14,7 @@ import (
 	"github.com/barograph-db/barograph/cmd/barograph/urlsource"
 	"github.com/barograph-db/barograph/storage/backoff"
 	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -27,6 +28,7 @@ func (im *importer) openSource(ctx context.Context) ([]extent, error) {
 	}
 	opts := *im.Source
 	opts.Warn, opts.Lost = func(text string) { im.warn("%s", text) }, im.losses.addUnreadable
+	opts.ReadChunks, opts.Policy = true, im.policy()
 	var err error
 	if im.source, err = urlsource.Open(ctx, opts); err != nil {
 		return nil, err
@@ -50,14 +52,30 @@ func (im *importer) openSource(ctx context.Context) ([]extent, error) {
 		im.dips = &dips{byMetric: map[string]int64{}}
 	}
 	im.readOwnSamples(ctx, span)
-	return []extent{{Span: span}}, nil
+	return extentsOfServer(span, im.source.DownsampledBefore()), nil
+}
+
+// extentsOfServer makes an extent of each downsampled month, since a Barograph reads all of it for any of its days.
+func extentsOfServer(span series.Span, downsampledBefore int64) (all []extent) {
+	for span.Mint <= span.Maxt && series.MonthOf(span.Mint).Maxt < downsampledBefore {
+		month := series.MonthOf(span.Mint)
+		all = append(all, extent{Span: month.Intersect(span), downsampled: true})
+		span.Mint = month.Maxt + 1
+	}
+	if span.Mint <= span.Maxt {
+		all = append(all, extent{Span: span})
+	}
+	return all
 }
 
 // readOwnSamples prepares for the place where the imported samples meet those that the server already has. The import goes on
 // if they cannot be read, since its user needs only the right to write.
 func (im *importer) readOwnSamples(ctx context.Context, span series.Span) {
 	const unchecked = "cannot check whether both servers have scraped the same time"
-	server, err := urlsource.Open(ctx, urlsource.Options{URL: im.Server.URL, Client: im.Server.Client, RetryTimeout: ownSamplesTimeout})
+	server, err := urlsource.Open(ctx, urlsource.Options{
+		URL: im.Server.URL, Client: im.Server.Client, RetryTimeout: ownSamplesTimeout,
+		Policy: coverage.RemoteRead, // The import may be meant to fill what the server lacks.
+	})
 	switch {
 	case err != nil && im.source.IsVictoriaMetrics():
 		im.warn("%s, nor undo VictoriaMetrics' rounding, which can leave counter resets that a second import does not remove. "+
@@ -95,7 +113,7 @@ func (im *importer) reportTooOld(ctx context.Context, span series.Span) {
 	}
 }
 
-// whileSourceHasSamples yields days from the newest to the oldest, and ends at the beginning of the source's history. sent returns the
+// whileSourceHasSamples yields days or months from the newest to the oldest, and ends at the beginning of the source's history. sent returns the
 // number of samples so far.
 func (im *importer) whileSourceHasSamples(ctx context.Context, days []series.Span, sent func() int64) iter.Seq[series.Span] {
 	return func(yield func(series.Span) bool) {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
 	"github.com/barograph-db/barograph/storage/backoff"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/excerpt"
 	"github.com/barograph-db/barograph/storage/httpretry"
 	"github.com/barograph-db/barograph/storage/textfile"
@@ -39,8 +40,8 @@ type request struct {
 	body   []byte
 }
 
-// do sends a request, and passes a response with status 200 to read.
-func (s *Source) do(ctx context.Context, r request, read func(http.Header, io.Reader) error) error {
+// do sends a request, passes a response with status 200 to read, and returns its coverage.
+func (s *Source) do(ctx context.Context, r request, read func(http.Header, io.Reader) error) (none coverage.Coverage, _ error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	idle := time.AfterFunc(s.opts.IdleTimeout, func() { cancel(errIdle) })
@@ -52,15 +53,15 @@ func (s *Source) do(ctx context.Context, r request, read func(http.Header, io.Re
 	}
 	req, err := call.Build(ctx, s.opts.URL)
 	if err != nil {
-		return httpretry.Permanent(err)
+		return none, httpretry.Permanent(err)
 	}
 
 	resp, err := s.opts.Client.Do(req)
 	if err != nil {
 		if cause := context.Cause(ctx); cause != nil {
-			return cause
+			return none, cause
 		}
-		return apiclient.WithoutURL(err)
+		return none, apiclient.WithoutURL(err)
 	}
 	defer resp.Body.Close()
 
@@ -68,13 +69,16 @@ func (s *Source) do(ctx context.Context, r request, read func(http.Header, io.Re
 	content, err := decompress(resp.Header, &body{ctx: ctx, source: s, from: resp.Body, idle: idle})
 	switch {
 	case err != nil:
-		return fmt.Errorf("%w: %w", errCut, err)
+		return none, fmt.Errorf("%w: %w", errCut, err)
 	case resp.StatusCode != http.StatusOK:
-		return refusalOf(resp, content)
+		return none, refusalOf(resp, content)
 	case resp.ProtoMajor < 2 && resp.ContentLength < 0 && !resp.Uncompressed && !slices.Contains(resp.TransferEncoding, "chunked"):
-		return errUnframed
+		return none, errUnframed
 	}
-	return read(resp.Header, content)
+	if err := read(resp.Header, content); err != nil {
+		return none, err
+	}
+	return apiclient.CoverageOfStream(resp)
 }
 
 // decompress returns the content of a body that may be compressed with gzip. The text of a denial has been replaced by then, so the
@@ -96,6 +100,9 @@ func refusalOf(resp *http.Response, content io.Reader) error {
 	// VictoriaMetrics repeats the request first, and gives the reason last.
 	text := excerpt.Tail(apiclient.ErrorText(raw), maxShownBytes, "...")
 	err = fmt.Errorf("%d %s: %s", resp.StatusCode, http.StatusText(resp.StatusCode), strings.ToValidUTF8(text, ""))
+	if resp.StatusCode == http.StatusServiceUnavailable {
+		err = unavailableError{error: err, lacks: coverage.FromWarnings(string(raw))}
+	}
 	return httpretry.WithStatus(err, resp.StatusCode, resp.Header)
 }
 
@@ -139,7 +146,7 @@ func (s *Source) pace(ctx context.Context, bytes int) {
 
 // getData decodes the field data of a response of the Prometheus API.
 func (s *Source) getData(ctx context.Context, path string, query url.Values, data any) error {
-	return s.retrying(ctx, func() error {
+	return s.lookUp(ctx, func() (coverage.Coverage, error) {
 		return s.do(ctx, request{path: path, query: query}, func(_ http.Header, from io.Reader) error {
 			text, err := readAtMost(from, maxListBytes)
 			if err != nil {

@@ -6,6 +6,7 @@ import (
 	"regexp"
 
 	"github.com/barograph-db/barograph/cmd/barograph/victoria"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/httpretry"
 )
 
@@ -18,6 +19,13 @@ var (
 	errUnframed = httpretry.Permanent(errors.New("the response has neither a Content-Length nor chunked encoding, so a cut would go unnoticed; " +
 		"connect to the source directly, or through a proxy that speaks HTTP/1.1"))
 )
+
+// unavailableError is a response with status 503, with which a Barograph may say that it lacks samples. The message has only the end
+// of a long text.
+type unavailableError struct {
+	error
+	lacks coverage.Coverage
+}
 
 // Servers report their limits with various statuses, so only the text tells.
 var (

@@ -14,15 +14,23 @@ import (
 	"github.com/barograph-db/barograph/storage/httpretry"
 )
 
-// findExternalLabels asks the source for its external labels. Mimir and Cortex have none, and no configuration to ask for.
-func (s *Source) findExternalLabels(ctx context.Context) error {
+// findExternalLabels finds the labels that remote read adds, and which of them are also stored.
+func (s *Source) findExternalLabels(ctx context.Context) (err error) {
+	if s.external, err = s.readExternalLabels(ctx); err != nil || s.external.IsEmpty() {
+		return err
+	}
+	return s.getData(ctx, "/api/v1/labels", nil, &s.labelNames)
+}
+
+// readExternalLabels asks the source for its external labels. Mimir and Cortex have none, and no configuration to ask for.
+func (s *Source) readExternalLabels(ctx context.Context) (labels.Labels, error) {
 	var status struct{ YAML string }
 	err := s.getData(ctx, "/api/v1/status/config", nil, &status)
 	if httpretry.Status(err) == http.StatusNotFound {
-		return nil
+		return labels.EmptyLabels(), nil
 	}
 	if err != nil {
-		return err
+		return labels.EmptyLabels(), err
 	}
 
 	var config struct {
@@ -31,16 +39,11 @@ func (s *Source) findExternalLabels(ctx context.Context) error {
 		}
 	}
 	if err := yaml.Unmarshal([]byte(status.YAML), &config); err != nil {
-		return fmt.Errorf("parse its configuration: %w", err)
+		return labels.EmptyLabels(), fmt.Errorf("parse its configuration: %w", err)
 	}
 	external := config.Global.ExternalLabels
 	maps.DeleteFunc(external, func(_, value string) bool { return value == "" })
-	s.external = labels.FromMap(external)
-
-	if len(external) == 0 {
-		return nil
-	}
-	return s.getData(ctx, "/api/v1/labels", nil, &s.labelNames)
+	return labels.FromMap(external), nil
 }
 
 // selectionsOf returns the selections for some selectors, from whose series the external labels are removed.

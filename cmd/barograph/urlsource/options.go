@@ -8,6 +8,8 @@ import (
 
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/barograph-db/barograph/storage/coverage"
 )
 
 // Options configure a Source. URL and Client are required.
@@ -22,6 +24,10 @@ type Options struct {
 	Selectors [][]*labels.Matcher
 	// KeepExternalLabels leaves the external labels that remote read adds.
 	KeepExternalLabels bool
+	// ReadChunks reads a Barograph by its chunk API, which has windows and deltas.
+	ReadChunks bool
+	// Policy says which incomplete responses are accepted. By default, none are.
+	Policy coverage.Policy
 	// BytesPerSecond limits how fast responses are read. 0 means no limit.
 	BytesPerSecond int64
 
@@ -37,7 +43,7 @@ type Options struct {
 
 func (o *Options) ensureDefaults() {
 	if len(o.Selectors) == 0 {
-		o.Selectors = [][]*labels.Matcher{{labels.MustNewMatcher(labels.MatchNotEqual, model.MetricNameLabel, "")}}
+		o.Selectors = [][]*labels.Matcher{namedSeries()}
 	}
 	o.RetryTimeout = cmp.Or(o.RetryTimeout, 5*time.Minute)
 	o.IdleTimeout = cmp.Or(o.IdleTimeout, 5*time.Minute)
@@ -47,4 +53,9 @@ func (o *Options) ensureDefaults() {
 	if o.Lost == nil {
 		o.Lost = func(error) {}
 	}
+}
+
+// namedSeries selects all series that have a metric name.
+func namedSeries() []*labels.Matcher {
+	return []*labels.Matcher{labels.MustNewMatcher(labels.MatchNotEqual, model.MetricNameLabel, "")}
 }

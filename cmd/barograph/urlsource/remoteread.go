@@ -19,6 +19,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/httpretry"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -43,7 +44,7 @@ var (
 )
 
 // read makes one request by remote read.
-func (s *Source) read(ctx context.Context, q query, visit Visitor) error {
+func (s *Source) read(ctx context.Context, q query, visit Visitor) (coverage.Coverage, error) {
 	asked := &prompb.Query{StartTimestampMs: q.span.Mint, EndTimestampMs: q.span.Maxt}
 	for _, m := range q.matchers {
 		asked.Matchers = append(asked.Matchers, &prompb.LabelMatcher{Type: matcherTypes[m.Type], Name: m.Name, Value: m.Value})
@@ -53,7 +54,7 @@ func (s *Source) read(ctx context.Context, q query, visit Visitor) error {
 		AcceptedResponseTypes: []prompb.ReadRequest_ResponseType{prompb.ReadRequest_STREAMED_XOR_CHUNKS, prompb.ReadRequest_SAMPLES},
 	}).Marshal()
 	if err != nil {
-		return httpretry.Permanent(err)
+		return coverage.Coverage{}, httpretry.Permanent(err)
 	}
 
 	header := http.Header{

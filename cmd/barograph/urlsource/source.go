@@ -11,10 +11,13 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
+	"github.com/barograph-db/barograph/cmd/barograph/internal/exportapi"
 	"github.com/barograph-db/barograph/cmd/barograph/promdata"
 	"github.com/barograph-db/barograph/cmd/barograph/victoria"
 	"github.com/barograph-db/barograph/storage/backoff"
 	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/httpretry"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -24,6 +27,9 @@ const (
 	maxWindow   = int64(24 * time.Hour / time.Millisecond)
 	usualWindow = int64(time.Hour / time.Millisecond)
 	minWindow   = int64(time.Minute / time.Millisecond)
+
+	// distantPast is a timestamp for probes.
+	distantPast = 1
 
 	// cutsBeforeDividing is how often in a row a request must have been cut off before it counts as too large.
 	cutsBeforeDividing = 3
@@ -44,11 +50,14 @@ type query struct {
 	span     series.Span
 }
 
+// fetcher makes one request, and returns the coverage of its response.
+type fetcher func(context.Context, query, Visitor) (coverage.Coverage, error)
+
 // Source is a running server.
 type Source struct {
 	opts Options
-	// fetch makes one request by the source's protocol, which has this name.
-	fetch    func(context.Context, query, Visitor) error
+	// fetch makes one request by the source's protocol, which has this name. For the chunk API, it is the fallback.
+	fetch    fetcher
 	protocol string
 	external labels.Labels // those that are removed
 	// labelNames are those of the stored series. They are known only if there are external labels.
@@ -58,6 +67,13 @@ type Source struct {
 
 	selections []selection
 	window     int64
+	covered    coverage.Coverage
+
+	// These are for Barograph. configured has its external labels, and mayFallBack is set if they are known.
+	configured                                labels.Labels
+	pager                                     exportapi.Pager
+	downsampledBefore                         int64
+	mayFallBack, hasFallenBack, missedWindows bool
 
 	converter     promdata.Converter
 	lines         *bufio.Reader
@@ -79,15 +95,11 @@ func Open(ctx context.Context, opts Options) (*Source, error) {
 	err := s.detect(ctx)
 	if err == nil && s.IsVictoriaMetrics() {
 		err = s.prepareVictoria(ctx)
+	} else if err == nil {
+		err = s.prepareBarograph(ctx)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("the source %s: %w", opts.URL.Redacted(), err)
-	}
-
-	// Only Barograph has this endpoint.
-	if s.protocol == remoteRead && s.getData(ctx, "/api/v1/status/user", nil, new(struct{})) == nil {
-		opts.Warn("the source is Barograph, whose remote read leaves out deltas, and has only two samples of each downsampled window; " +
-			"to keep everything, import a snapshot or restore a backup")
 	}
 
 	s.retryTimeout = opts.RetryTimeout
@@ -125,9 +137,17 @@ func ignoreSeries(labels.Labels, []chunk.Chunk) error { return nil }
 // detect chooses the protocol.
 func (s *Source) detect(ctx context.Context) error {
 	nothing := probeAt(time.Now().UnixMilli())
-	try := func(name string, fetch func(context.Context, query, Visitor) error) error {
+	try := func(name string, fetch fetcher) error {
 		s.protocol, s.fetch = name, fetch
-		return s.retrying(ctx, func() error { return fetch(ctx, nothing, ignoreSeries) })
+		return s.lookUp(ctx, func() (coverage.Coverage, error) {
+			covered, err := fetch(ctx, nothing, ignoreSeries)
+
+			// An isolated Barograph cannot read the present, but its history can be imported.
+			if name == remoteRead && httpretry.Classify(err) == httpretry.Unavailable {
+				return fetch(ctx, probeAt(distantPast), ignoreSeries)
+			}
+			return covered, err
+		})
 	}
 
 	readErr := try(remoteRead, s.read)
@@ -159,6 +179,9 @@ func (s *Source) String() string { return s.opts.URL.Redacted() + " by " + s.pro
 // RemovedLabels returns the external labels that are removed from the series.
 func (s *Source) RemovedLabels() labels.Labels { return s.external }
 
+// Coverage returns what the source has said that the responses to Read and HasSamples lack.
+func (s *Source) Coverage() coverage.Coverage { return s.covered }
+
 // Duplicates returns the number of samples that were dropped because their series had another one with the same timestamp.
 func (s *Source) Duplicates() int64 { return s.duplicates }
 
@@ -167,6 +190,12 @@ var errFound = httpretry.Permanent(errors.New("there are samples"))
 
 // HasSamples reports whether the source has any samples in a time range. It fails if the source refuses a range that long.
 func (s *Source) HasSamples(ctx context.Context, span series.Span) (bool, error) {
+	if s.protocol == chunkAPI {
+		if some, err := s.hasChunks(ctx, span); !s.fallsBack(err) {
+			return some, err
+		}
+	}
+
 	probe := s.readsAny
 	if s.IsVictoriaMetrics() {
 		probe = s.victoriaHasSamples
@@ -181,7 +210,7 @@ func (s *Source) HasSamples(ctx context.Context, span series.Span) (bool, error)
 
 // readsAny reads a time range up to its first series.
 func (s *Source) readsAny(ctx context.Context, matchers []*labels.Matcher, span series.Span) (bool, error) {
-	err := s.retryOrDivide(ctx, true, func() error {
+	err := s.readSamples(ctx, true, func() (coverage.Coverage, error) {
 		return s.fetch(ctx, query{matchers: matchers, span: span}, func(labels.Labels, []chunk.Chunk) error { return errFound })
 	})
 	if errors.Is(err, errFound) {
@@ -192,6 +221,14 @@ func (s *Source) readsAny(ctx context.Context, matchers []*labels.Matcher, span 
 
 // Read passes on all samples of a time range, in any order. A sample may come more than once.
 func (s *Source) Read(ctx context.Context, span series.Span, visit Visitor) error {
+	if s.protocol == chunkAPI {
+		return s.readChunks(ctx, span, visit)
+	}
+	return s.readSelections(ctx, span, visit)
+}
+
+// readSelections is Read for the protocols that divide the series by their labels.
+func (s *Source) readSelections(ctx context.Context, span series.Span, visit Visitor) error {
 	s.window = min(2*s.window, maxWindow) // The last time may have been a busy one.
 
 	for i, from := 0, span.Mint; i < len(s.selections); {
@@ -212,8 +249,8 @@ func (s *Source) Read(ctx context.Context, span series.Span, visit Visitor) erro
 
 // readOrDivide reads a window of a selection, or finds that this has to be done in smaller requests.
 func (s *Source) readOrDivide(ctx context.Context, i int, span series.Span, visit Visitor) (divided bool, _ error) {
-	attempt := func() error { return s.readPart(ctx, s.selections[i], span, visit) }
-	failure := s.retryOrDivide(ctx, true, attempt)
+	attempt := func() (coverage.Coverage, error) { return s.readPart(ctx, s.selections[i], span, visit) }
+	failure := s.readSamples(ctx, true, attempt)
 	if failure == nil || ctx.Err() != nil || errors.Is(failure, httpretry.ErrGivenUp) || remedyFor(failure) == giveUp {
 		return false, failure
 	}
@@ -225,17 +262,18 @@ func (s *Source) readOrDivide(ctx context.Context, i int, span series.Span, visi
 	case divided:
 		return true, nil
 	case remedy == retryOrDivide:
-		return false, s.retrying(ctx, attempt)
+		return false, s.readSamples(ctx, false, attempt)
 	}
 	return false, fmt.Errorf("%w; the request cannot be divided further", failure)
 }
 
 // readPart makes one request.
-func (s *Source) readPart(ctx context.Context, sel selection, span series.Span, visit Visitor) error {
+func (s *Source) readPart(ctx context.Context, sel selection, span series.Span, visit Visitor) (coverage.Coverage, error) {
 	return s.fetch(ctx, query{matchers: sel.matchers, span: span}, func(ls labels.Labels, chunks []chunk.Chunk) error {
 		// Mimir returns whole chunks.
 		chunks, err := chunk.Clip(chunks, span.Mint, span.Maxt)
 		if err == nil && len(chunks) > 0 {
+			s.missedWindows = s.missedWindows || s.downsampledBefore != 0 && chunks[0].MinT < s.downsampledBefore
 			err = visit(sel.withoutExternal(ls), chunks)
 		}
 		if err != nil {
@@ -266,13 +304,21 @@ func (s *Source) divide(ctx context.Context, i int, span series.Span, r remedy) 
 	return true, nil
 }
 
-// retrying repeats an attempt until it succeeds, or fails for a reason that is not temporary.
-func (s *Source) retrying(ctx context.Context, attempt func() error) error {
-	return s.retryOrDivide(ctx, false, attempt)
+// lookUp makes a request whose response decides only how the samples are read, and may therefore be incomplete.
+func (s *Source) lookUp(ctx context.Context, attempt func() (coverage.Coverage, error)) error {
+	_, err := s.caller(coverage.PartialQuery, false).Read(ctx, attempt)
+	return err
 }
 
-// retryOrDivide is like retrying. If the request is divisible, it soon returns the error of one that keeps being cut off.
-func (s *Source) retryOrDivide(ctx context.Context, divisible bool, attempt func() error) error {
+// readSamples makes a request for samples, and records what its response lacks.
+func (s *Source) readSamples(ctx context.Context, divisible bool, attempt func() (coverage.Coverage, error)) error {
+	covered, err := s.caller(s.opts.Policy, divisible).Read(ctx, attempt)
+	s.covered = s.covered.Merge(covered)
+	return err
+}
+
+// caller returns the Caller for one request. If that is divisible, it soon returns the error of one that keeps being cut off.
+func (s *Source) caller(policy coverage.Policy, divisible bool) apiclient.Caller {
 	cuts := 0
 	retries := httpretry.Budget{Timeout: s.retryTimeout, Delays: retryBackoff, Retrying: s.warnOfRetry}
 	retries.GivesUp = func(_ int, err error) bool {
@@ -282,7 +328,8 @@ func (s *Source) retryOrDivide(ctx context.Context, divisible bool, attempt func
 		cuts++
 		return divisible && cuts >= cutsBeforeDividing
 	}
-	return retries.Do(ctx, attempt)
+	server := apiclient.Client{URL: s.opts.URL, HTTP: s.opts.Client}
+	return server.Caller(policy, retries)
 }
 
 func (s *Source) warnOfRetry(_ int, _ time.Duration, err error) {

@@ -21,6 +21,7 @@ import (
 	"github.com/prometheus/prometheus/model/value"
 
 	"github.com/barograph-db/barograph/cmd/barograph/victoria"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/excerpt"
 	"github.com/barograph-db/barograph/storage/httpretry"
 	"github.com/barograph-db/barograph/storage/series"
@@ -54,7 +55,7 @@ func (s *Source) prepareVictoria(ctx context.Context) error {
 	}
 
 	s.retention, err = victoria.FindRetention(time.Now(), func(t int64) error {
-		return s.retrying(ctx, func() error { return s.export(ctx, probeAt(t), ignoreSeries) })
+		return s.lookUp(ctx, func() (coverage.Coverage, error) { return s.export(ctx, probeAt(t), ignoreSeries) })
 	})
 	return err
 }
@@ -74,10 +75,10 @@ func (s *Source) victoriaRange(span series.Span) url.Values {
 
 // export makes one request to VictoriaMetrics. It must not set reduce_mem_usage: in release 1.79, such a request corrupts the
 // samples of other exports that run at the same time.
-func (s *Source) export(ctx context.Context, q query, visit Visitor) error {
+func (s *Source) export(ctx context.Context, q query, visit Visitor) (coverage.Coverage, error) {
 	form := s.victoriaRange(q.span)
 	if form == nil {
-		return nil
+		return coverage.Coverage{}, nil
 	}
 	form.Set("match[]", selector(q.matchers))
 	form.Set("max_rows_per_line", strconv.Itoa(rowsPerLine))

@@ -33,7 +33,7 @@ func (r reading) server(path string) *url.URL {
 }
 
 // refusal matches the messages of commands about an incomplete response, and about a server that refuses to give one.
-var refusal = regexp.MustCompile(`the server lacks samples|the response may be incomplete|status 503|unavailable: `)
+var refusal = regexp.MustCompile(`the server lacks samples|the response may be incomplete|status 503|503 Service Unavailable|unavailable: `)
 
 func classifyFailure(message string) outcome {
 	if refusal.MatchString(message) {

@@ -18,6 +18,8 @@ const (
 	skips outcome = "keeps nothing"
 	waits outcome = "waits"
 	notes outcome = "stores what there is, with the cause"
+
+	failsAtEnd outcome = "stores what there is, and then fails with the cause"
 )
 
 func unexpected(format string, args ...any) outcome { return outcome(fmt.Sprintf(format, args...)) }
@@ -49,6 +51,8 @@ var table = []struct {
 	{row{whole, fails, fails, warns, warns, warns, warns, fails}, "federation", reading.federate},
 	{row{whole, fails, fails, fails, fails, fails, fails, whole}, "export", reading.export},
 	{row{whole, fails, fails, warns, warns, warns, warns, whole}, "export --allow-missing", allowingMissing(reading.export)},
+	{row{whole, fails, failsAtEnd, failsAtEnd, failsAtEnd, failsAtEnd, failsAtEnd, whole}, "import", reading.importFromURL},
+	{row{whole, fails, warns, warns, warns, warns, warns, whole}, "import --allow-missing", allowingMissing(reading.importFromURL)},
 	{row{whole, fails, fails, fails, fails, fails, fails, fails}, "compare", reading.compare},
 	{row{whole, warns, warns, warns, warns, warns, warns, whole}, "other region", reading.otherRegion},
 	{row{whole, waits, waits, notes, notes, waits, notes, whole}, "backup", reading.backup},
