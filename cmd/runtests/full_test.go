@@ -190,7 +190,8 @@ func TestFailedSeedIsRepeated(t *testing.T) {
 
 func TestFailingFuzzTargetStopsNoOther(t *testing.T) {
 	testenv.Slow(t)
-	c := newCheckout(t, map[string]string{"a/norace_test.go": `
+	c := newCheckout(t, map[string]string{
+		"a/norace_test.go": `
 		func FuzzBad(f *testing.F) { f.Add(uint8(0)); f.Fuzz(func(t *testing.T, n uint8) { if n != 0 { t.Fail() } }) }
 		func FuzzGood(f *testing.F) { f.Add(uint8(0)); f.Fuzz(func(*testing.T, uint8) {}) }`,
 	})
