@@ -48,12 +48,15 @@ func newMoves(t *testing.T) *moves {
 		n.cfg.dropHold = 20 * time.Second
 	}
 	m := &moves{&simulation{fleet: f, seed: 1, ledger: newBooks()}, f.nodes}
-	m.checkDrops()
 	f.nodes = m.all[:3]
 	return m
 }
 
 func (m *moves) run() {
+	m.nodes = m.all
+	m.checkDrops()
+	m.nodes = m.all[:3]
+
 	defer func() {
 		m.nodes = m.all
 		m.end()
