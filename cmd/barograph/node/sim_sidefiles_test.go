@@ -228,6 +228,8 @@ func (m *simulation) writeEverySideFile(from uint8) {
 	m.fillTwoDays()
 	m.stopEach()
 	m.sideFiles.Clear()
+	drained := m.nodes[3] // An unchanged membership would not be written again.
+	require.NoError(m.t, drained.mem.Remove(filepath.Join(drained.cfg.Storage.Path, "membership")))
 
 	hook := m.newWebhook()
 	defer hook.close()
@@ -236,7 +238,7 @@ func (m *simulation) writeEverySideFile(from uint8) {
 		m.configure(n, "retention: {time: 1y}, follow: {urls: ['http://other:11013'], start_as: primary}, "+monthAccess())
 	}
 	m.restartAs(protocol.Current, 7*time.Hour) // Repair is due again.
-	m.clusterCommand(m.nodes[0], "drain?node=n3", http.StatusOK)
+	m.clusterCommand(m.nodes[0], "drain?node="+drained.name, http.StatusOK)
 	time.Sleep(overNotice)
 	m.startReady()
 	m.dropOldDay(m.nodes[1], func() {})
