@@ -29,7 +29,8 @@
 //	restart      ─→ the same gaps as before
 //
 // A corrupt outbox that can't be opened is replaced by a new one. Its content is unknown then, so all peers may lack any
-// samples. The caller of a new outbox must record this with Begin, or that there was no outbox before.
+// samples. The caller of a new outbox must record this with Begin, or that there was no outbox before. Corruption near the end of
+// Pebble's log looks like a torn write, so Close moves the log's content into a table.
 //
 // # Limits
 //

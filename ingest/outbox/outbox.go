@@ -156,8 +156,15 @@ func (o *Outbox) Lose(peers []placement.NodeID, mint, maxt int64) error {
 
 // Close closes the outbox, which must not be used any more.
 func (o *Outbox) Close() error {
+	// Pebble takes corruption near the end of its log for a torn write, and forgets the rest without an error. In a table it is noticed.
+	var err error
+	o.room.look(o)
+	if o.lacking() > 0 && !o.room.full.Load() {
+		err = o.db.Flush()
+	}
+
 	o.disk.GiveUp()
-	return o.db.Close()
+	return errors.Join(err, o.db.Close())
 }
 
 // load reads the state of all queues.

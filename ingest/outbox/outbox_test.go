@@ -410,8 +410,8 @@ func TestDamagedStore(t *testing.T) {
 		require.NoError(t, err)
 		content, err := io.ReadAll(f)
 		require.NoError(t, errors.Join(err, f.Close()))
-		if strings.HasSuffix(name, ".log") || len(content) == 0 {
-			continue // Pebble treats corruption in the last 32 KiB of its log as its end; repair finds the missing samples.
+		if len(content) == 0 {
+			continue
 		}
 		for how, change := range damage {
 			fs := vfs.NewMem()
