@@ -102,7 +102,9 @@ func TestPrometheusRetentionAfterAnUpgrade(t *testing.T) {
 	t.Parallel()
 	cfg := testConfig(t, "")
 	require.NoError(t, start(t, cfg).stop())
-	require.NoError(t, os.Remove(filepath.Join(cfg.Storage.Path, "retention")))
+	for _, name := range []string{"retention", "build/marker-retention"} {
+		require.NoError(t, os.Remove(filepath.Join(cfg.Storage.Path, name)))
+	}
 	put(t, cfg, "barograph.yml", shortRetention)
 	unconfirmed := func(r *running) *running {
 		require.Contains(t, r.problem("retention-unconfirmed").Mend, "--storage.retention-confirm=10d,1GiB")

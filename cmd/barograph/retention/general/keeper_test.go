@@ -113,6 +113,21 @@ func TestRecordThatIsNotTrusted(t *testing.T) {
 	}
 }
 
+// The age of the data does not show the retention of a node that is younger than it.
+func TestLostRecordIsNoUpgrade(t *testing.T) {
+	m := newMachine(t)
+	m.run(0, timeFlag+"1y", "")
+	require.NoError(t, m.Remove("data/"+recordFile))
+	_, trust, err := directory{m, "data"}.load()
+	require.ErrorIs(t, err, os.ErrNotExist)
+	require.Equal(t, damaged, trust)
+
+	require.NoError(t, m.Remove("data/"+currentFile))
+	_, trust, err = directory{m, "data"}.load()
+	require.NoError(t, err)
+	require.Equal(t, missing, trust)
+}
+
 func TestRecordOfVersion1(t *testing.T) {
 	want := recordOf(t, "90d,5m:1y,500GB")
 	want.Cluster, want.Pending = "main", wait{Times: recordOf(t, "30d,5m:1y").Times, Waited: time.Hour}

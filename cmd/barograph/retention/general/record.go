@@ -90,7 +90,11 @@ func (d directory) path(name string) string { return d.fs.PathJoin(d.root, name)
 func (d directory) load() (record, trust, error) {
 	var r record
 	text, err := durable.Read(d.fs, d.path(recordFile), maxRecordBytes)
-	if errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) { // The storage reports a path that is no directory.
+	_, markErr := d.fs.Stat(d.path(currentFile))
+	isMarked := markErr == nil
+
+	// The mark is written after the record, so it proves that there was one. The storage reports a path that is no directory.
+	if errors.Is(err, os.ErrNotExist) && !isMarked || errors.Is(err, syscall.ENOTDIR) {
 		return r, missing, nil
 	}
 	if err == nil {
@@ -100,7 +104,7 @@ func (d directory) load() (record, trust, error) {
 		return record{}, damaged, err
 	}
 
-	if _, err := d.fs.Stat(d.path(currentFile)); err != nil {
+	if !isMarked {
 		return r, stale, nil
 	}
 	return r, current, nil
