@@ -3,7 +3,9 @@ package detach
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -37,21 +39,39 @@ type Guard struct {
 	fs             vfs.FS
 	dir            string
 	saved, current record
+	lost           error
 }
 
 // Open reads the record, if there is one.
 func Open(fs vfs.FS, dir string) *Guard {
 	g := &Guard{fs: fs, dir: dir}
-	text, err := durable.Read(fs, fs.PathJoin(dir, fileName), maxFileBytes)
-	if err != nil || durable.DecodeChecked(text, fileVersion, &g.saved) != nil {
+	path := fs.PathJoin(dir, fileName)
+	text, err := durable.Read(fs, path, maxFileBytes)
+	if err == nil {
+		err = durable.DecodeChecked(text, fileVersion, &g.saved)
+	}
+	if err != nil {
 		g.saved = record{}
 	}
 
 	g.current = g.saved
 	version, _ := protocol.ReadCached(fs, dir) // The node reports that error later.
 	g.current.Cluster = cmp.Or(version.Cluster, g.saved.Cluster)
+
+	// Releases before 0.7.0 write no record, but their version still shows whether they last ran standalone.
+	ranStandalone := version.Version != 0 && version.Cluster == ""
+	neverWritten := errors.Is(err, os.ErrNotExist) && version.Version < protocol.Release070 && !ranStandalone
+	if err == nil || neverWritten {
+		return g
+	}
+	if _, wasMember := cluster.Remember(fs, dir); wasMember {
+		g.current.Detached, g.lost = true, fmt.Errorf("%s: %w", path, err)
+	}
 	return g
 }
+
+// Lost returns why the record of a member could not be read, or nil. The node then counts as detached.
+func (g *Guard) Lost() error { return g.lost }
 
 // Cluster returns the name of the cluster of which the node was last a member, or "".
 func (g *Guard) Cluster() string { return g.current.Cluster }

@@ -12,6 +12,9 @@ import (
 // checkMembership runs before any file is changed.
 func (s *stack) checkMembership(c *scope) error {
 	s.guard = detach.Open(s.cfg.disk, s.cfg.Storage.Path)
+	if err := s.guard.Lost(); err != nil {
+		s.logger.Warn("Could not read whether this node has run without its cluster; assuming that it has", "err", err)
+	}
 	if s.cfg.Cluster.Name == "" {
 		_, err := s.cfg.disk.Stat(s.standalonePath())
 		start := detach.Start{OnPurpose: s.cfg.Cluster.Detach, RanStandalone: err == nil, Network: s.cfg.network}
