@@ -105,7 +105,7 @@ func (a *agedNodes) measureRepair(ctx context.Context) error {
 	// Nodes that have forgotten their comparisons begin a pass. They start together, since none is ready without a quorum.
 	for _, s := range nodes {
 		s.stop()
-		if err := os.RemoveAll(filepath.Join(s.dir, "repair.json")); err != nil {
+		if err := os.WriteFile(filepath.Join(s.dir, "repair.json"), []byte(`{"version":1}`), 0o600); err != nil {
 			return err
 		}
 	}

@@ -11,13 +11,13 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/durable"
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
 const (
 	placementMethod = "cluster.placement"
-	placementFile   = "placement"
 	maxAgreed       = registerHeader + placement.MaxEncoded
 	// catchUpTime is the time limit of CatchUp, since queries wait for it.
 	catchUpTime = time.Second
@@ -31,22 +31,24 @@ type placementCache struct {
 	followed atomic.Uint64          // epoch
 	changed  chan struct{}          // one reader
 	fetching chan struct{}          // held while CatchUp asks a node
+	checked  bool                   // The file has a checksum. Only Follow changes this.
 }
 
 // openPlacementCache reads the placement that the node followed before its restart.
 func (c *Cluster) openPlacementCache() error {
 	c.cache.changed, c.cache.fetching = make(chan struct{}, 1), make(chan struct{}, 1)
-	data, err := durable.Read(c.opts.FS, c.placementPath(), maxAgreed)
+	data, err := durable.Read(c.opts.FS, c.placementPath(), maxPlacementFileBytes)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
 	if err != nil {
 		return fmt.Errorf("read the placement: %w", err)
 	}
-	a, err := decodeAgreed(data)
+	a, err := decodePlacementFile(data)
 	if err != nil {
-		return fmt.Errorf("%s: %w", c.placementPath(), err)
+		return fmt.Errorf("%s: %w; delete this file, since Raft has the placement too", c.placementPath(), err)
 	}
+	c.cache.checked = hasChecksum(data)
 	if c.cachePlacement(c.readSpread(a)) {
 		c.cache.followed.Store(a.placement.Epoch)
 	}
@@ -167,12 +169,21 @@ func (c *Cluster) saysPlacement(context.Context, rpc.Identity, []byte) ([]byte, 
 // fence. p must come from Placement. Follow saves the placement before it announces this. It must not be called
 // concurrently.
 func (c *Cluster) Follow(p *placement.Placement) error {
-	if p.Epoch <= c.cache.followed.Load() {
+	// The next placement may be months away, so the file gets its checksum without one.
+	followed, checked := c.cache.followed.Load(), c.AllSupport(protocol.StateChecksums)
+	lacksChecksum := checked && !c.cache.checked
+	if p.Epoch < followed || p.Epoch == followed && !lacksChecksum {
 		return nil
 	}
-	if err := durable.Replace(c.opts.FS, c.placementPath(), agreed{c.latest().clusterID, p}.encode()); err != nil {
+
+	data := agreed{c.latest().clusterID, p}.encode()
+	if checked {
+		data = withChecksum(data)
+	}
+	if err := durable.Replace(c.opts.FS, c.placementPath(), data); err != nil {
 		return fmt.Errorf("save the placement: %w", err)
 	}
+	c.cache.checked = checked
 	c.cache.followed.Store(p.Epoch)
 	select {
 	case c.cache.changed <- struct{}{}:

@@ -37,7 +37,7 @@ func Remember(fs vfs.FS, dir string) (r Remembered, ok bool) {
 	if r.self, err = placement.ParseNodeID(strings.TrimSpace(string(read(identityFile, maxIdentity)))); err != nil {
 		return r, false
 	}
-	if r.agreed, err = decodeAgreed(read(placementFile, maxAgreed)); err != nil || r.agreed.placement == nil {
+	if r.agreed, err = decodePlacementFile(read(placementFile, maxPlacementFileBytes)); err != nil || r.agreed.placement == nil {
 		return r, false
 	}
 

@@ -187,7 +187,8 @@ func (s *store) loadAbout() error {
 	case len(got) != len(about):
 		return fmt.Errorf("%w: its owner has %d bytes", ErrDamaged, len(got))
 	case !slices.Equal(got, about):
-		return fmt.Errorf("it belongs to node %s, not to %s", placement.NodeID(got[1:]), s.opts.ID)
+		return fmt.Errorf("it belongs to node %s, not to %s; if the file node-id was lost or changed, write the first ID into it",
+			placement.NodeID(got[1:]), s.opts.ID)
 	}
 	return nil
 }

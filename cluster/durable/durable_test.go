@@ -1,6 +1,7 @@
 package durable
 
 import (
+	"bytes"
 	"os"
 	"testing"
 
@@ -37,4 +38,28 @@ func TestDecode(t *testing.T) {
 		require.ErrorContains(t, Decode([]byte(text), &got), message)
 	}
 	require.Panics(t, func() { Encode(func() {}) })
+}
+
+func TestMaybeChecked(t *testing.T) {
+	type state struct {
+		Before int `json:"before"`
+	}
+	const checkedVersion = 2
+	plain := EncodeMaybeChecked(nil, checkedVersion, state{1234})
+	require.Equal(t, Encode(state{1234}), plain)
+	require.Equal(t, plain, EncodeMaybeChecked(func() bool { return false }, checkedVersion, state{1234}))
+
+	checked := EncodeMaybeChecked(func() bool { return true }, checkedVersion, state{1234})
+	for _, text := range [][]byte{plain, checked} {
+		var got state
+		require.NoError(t, DecodeMaybeChecked(text, checkedVersion, &got))
+		require.Equal(t, state{1234}, got)
+	}
+
+	// No change of a bit may make the file pass for one without a checksum.
+	for i := range checked {
+		changed := bytes.Clone(checked)
+		changed[i] ^= 1
+		require.Error(t, DecodeMaybeChecked(changed, checkedVersion, new(state)), "%s", changed)
+	}
 }

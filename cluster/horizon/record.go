@@ -7,7 +7,8 @@ import (
 )
 
 const (
-	recordVersion = 1
+	// checkedVersion is that of the file if it wraps the record with a checksum.
+	recordVersion, checkedVersion = 1, 2
 	// none is the horizon of a replica that is whole.
 	none = math.MinInt64
 )

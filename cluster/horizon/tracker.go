@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"math"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
@@ -32,7 +33,7 @@ const (
 	settleTime = 5 * time.Second
 )
 
-// Options of a Tracker. All but the flags and Clock are required.
+// Options of a Tracker. All but the flags, ReportedLoss, MayChecksum and Clock are required.
 type Options struct {
 	Peers peers.Peers
 	// Oldest returns the time of the oldest sample that this node's retention applies to; math.MaxInt64 if there is none.
@@ -41,6 +42,12 @@ type Options struct {
 	Retention func() time.Duration
 	// SizeLimited is set if the node has a size limit, and JustUpgraded if the last release that ran on it kept no record.
 	SizeLimited, JustUpgraded bool
+	// ExpectsFile is set if an earlier start has written the file. Releases up to 0.7.0 write none while they have nothing to record.
+	ExpectsFile bool
+	// ReportedLoss is the Before of the loss that the node reported when it last ran, or 0. It stands in for a lost file.
+	ReportedLoss int64
+	// MayChecksum reports whether the file may have a checksum, which 0.7.0 can't read. nil says no.
+	MayChecksum func() bool
 
 	// Dir is the data directory, in FS.
 	Dir    string
@@ -92,7 +99,14 @@ func Open(opts Options) *Tracker {
 	if err != nil {
 		opts.Logger.Error("Could not read which samples this node has dropped; inferring that from its oldest sample", "err", err)
 	}
-	t.saved = durable.Encode(r)
+
+	// Other nodes would bring back the loss, and also know whether it has been acknowledged since.
+	p := opts.Peers.Placement()
+	isAlone := p != nil && len(p.Nodes) == 1
+	if err != nil && isAlone && opts.ReportedLoss != 0 {
+		all := slices.Repeat(bitmap{0xff}, (len(p.Shards)+7)/8)
+		r.Loss = loss{cut{Shards: all, Before: opts.ReportedLoss}, p.Epoch}
+	}
 
 	// Without a record, anything before the oldest part may have been dropped to free space.
 	switch oldest := opts.Oldest(); {
@@ -109,17 +123,17 @@ func Open(opts Options) *Tracker {
 
 func (t *Tracker) path() string { return t.opts.FS.PathJoin(t.opts.Dir, recordFile) }
 
-// read returns the saved record, or an empty one.
+// read returns the saved record, or an empty one. It sets saved if the file is valid, so that sync replaces any other.
 func (t *Tracker) read() (record, error) {
 	empty := record{Version: recordVersion, Before: none}
 	text, err := durable.Read(t.opts.FS, t.path(), maxRecordBytes)
-	if errors.Is(err, os.ErrNotExist) {
+	if errors.Is(err, os.ErrNotExist) && !t.opts.ExpectsFile {
 		return empty, nil
 	}
 
 	var r record
 	if err == nil {
-		err = durable.Decode(text, &r)
+		err = durable.DecodeMaybeChecked(text, checkedVersion, &r)
 	}
 	if err == nil && r.Version != recordVersion {
 		err = fmt.Errorf("unknown version %d", r.Version)
@@ -127,6 +141,7 @@ func (t *Tracker) read() (record, error) {
 	if err != nil {
 		return empty, fmt.Errorf("%s: %w", t.path(), err)
 	}
+	t.saved = text
 	return r, nil
 }
 
@@ -144,7 +159,7 @@ func (t *Tracker) sync() error {
 		}
 		t.published = value
 	}
-	if text := durable.Encode(r); !bytes.Equal(text, t.saved) {
+	if text := durable.EncodeMaybeChecked(t.opts.MayChecksum, checkedVersion, r); !bytes.Equal(text, t.saved) {
 		if err := durable.Replace(t.opts.FS, t.path(), text); err != nil {
 			return fmt.Errorf("save the horizon: %w", err)
 		}

@@ -51,7 +51,7 @@
 // # File
 //
 // fill.json in the data directory has the progress of the current batch. It is replaced atomically. If it is missing or
-// can't be read, the copy starts again.
+// can't be read, the copy starts again. Once 0.8.0 is finalized, this record is wrapped with a checksum:
 //
 //	{"version":1,"replicas":[{"shard":3,"since":41},{"shard":7,"since":44}],"before":1700006400000,"lost":[{"from":1,"to":2}]}
 //

@@ -43,6 +43,8 @@ type Options struct {
 	Extents func(ctx context.Context, shards *series.ShardSet, within series.Span) ([]series.Extent, error)
 	// MaySavePosition reports whether the progress within a time range may be saved, which 0.5.0 can't read. nil says no.
 	MaySavePosition func() bool
+	// MayChecksum reports whether the file may have a checksum, which 0.7.0 can't read. nil says no.
+	MayChecksum func() bool
 	// Retention returns how old samples may be to be copied. At least one day is copied, also if it is nil.
 	Retention func() time.Duration
 	// Throttle limits the rate of copies; by default this Mover has its own.

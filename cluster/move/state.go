@@ -15,7 +15,9 @@ import (
 const (
 	stateFile    = "fill.json"
 	stateVersion = 1
-	maxState     = 1 << 20 // bytes
+	// checkedVersion is that of the file if it wraps the state with a checksum.
+	checkedVersion = 2
+	maxState       = 1 << 20 // bytes
 )
 
 // state is the saved progress of a batch.
@@ -30,7 +32,7 @@ type state struct {
 
 func decodeState(text []byte) (*state, error) {
 	s := &state{}
-	if err := durable.Decode(text, s); err != nil {
+	if err := durable.DecodeMaybeChecked(text, checkedVersion, s); err != nil {
 		return nil, fmt.Errorf("decode the progress of a move: %w", err)
 	}
 	switch {
@@ -64,7 +66,8 @@ func (m *Mover) save(s *state) error {
 	if saved.Within != nil && !m.opts.MaySavePosition() {
 		saved.Within = nil
 	}
-	if err := durable.Replace(m.opts.FS, m.path(), durable.Encode(&saved)); err != nil {
+	text := durable.EncodeMaybeChecked(m.opts.MayChecksum, checkedVersion, &saved)
+	if err := durable.Replace(m.opts.FS, m.path(), text); err != nil {
 		return fmt.Errorf("save the progress of a move: %w", err)
 	}
 	return nil

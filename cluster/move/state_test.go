@@ -25,6 +25,12 @@ func TestGolden(t *testing.T) {
 	require.Equal(t, someState(), decoded)
 }
 
+func TestGoldenWithChecksum(t *testing.T) {
+	decoded, err := decodeState(golden.Fixture(t, "testdata/v2/fill.json", durable.EncodeChecked(checkedVersion, someState())))
+	require.NoError(t, err)
+	require.Equal(t, someState(), decoded)
+}
+
 func TestLoad(t *testing.T) {
 	fs := vfs.NewMem()
 	require.NoError(t, fs.MkdirAll("data", 0o755))

@@ -2,6 +2,7 @@ package protocol
 
 import (
 	"encoding/json"
+	"fmt"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -22,13 +23,14 @@ type Cached struct {
 
 // ReadCached reads the saved version. It returns zero if the file can't be read, since Raft has the version too.
 func ReadCached(fs vfs.FS, dir string) (Cached, error) {
-	text, err := durable.Read(fs, fs.PathJoin(dir, cacheFile), maxCacheBytes)
+	path := fs.PathJoin(dir, cacheFile)
+	text, err := durable.Read(fs, path, maxCacheBytes)
 	var c Cached
 	if err != nil || json.Unmarshal(text, &c) != nil {
 		return Cached{}, nil
 	}
 	if c.Version > Current {
-		return Cached{}, ErrTooNew
+		return Cached{}, fmt.Errorf("%s has version %d: %w", path, c.Version, ErrTooNew)
 	}
 	return c, nil
 }

@@ -65,6 +65,7 @@ const (
 	MorePushedGroups = Release070 // commands with a higher limit on the lists of pushed series
 
 	ZeroThresholds = Release080 // Exponential histograms of OTLP keep the width of their zero bucket.
+	StateChecksums = Release080 // The files placement, horizon, repair.json and fill.json have checksums.
 
 	// Recorded is the first version that is committed to Raft, and Inferred the last one that takes effect without that.
 	Recorded = Release050

@@ -49,6 +49,12 @@ func TestGoldenFile(t *testing.T) {
 	require.Equal(t, someState(), decoded)
 }
 
+func TestGoldenFileWithChecksum(t *testing.T) {
+	decoded, err := decodeState(golden.Fixture(t, "testdata/v2/repair.json", durable.EncodeChecked(checkedVersion, someState())))
+	require.NoError(t, err)
+	require.Equal(t, someState(), decoded)
+}
+
 func TestGoldenMessages(t *testing.T) {
 	q, a := someRequest(), someResponse()
 	got := strings.Join([]string{

@@ -27,6 +27,8 @@ type Repairer struct {
 	turn    chan struct{} // held while digests are computed
 	changed chan struct{}
 	started time.Time
+	// gapsUnknown is set if New could not read the file.
+	gapsUnknown bool
 	// verdicts holds its only value unless a check is running.
 	verdicts chan verdicts
 
@@ -59,13 +61,23 @@ func New(opts Options) (*Repairer, error) {
 	r.verdicts <- verdicts{}
 	s, err := r.load()
 	if err != nil {
-		opts.Logger.Error("Could not read the state of repair; comparing all data again", "err", err)
-		s = &state{Version: stateVersion}
+		opts.Logger.Error("Could not read the state of repair; comparing all data again", "file", r.path(), "err", err)
+		s, r.gapsUnknown = &state{Version: stateVersion}, true
 	}
 	r.mu.state, r.mu.blocked = s, map[task]bool{}
 	r.metrics = newMetrics(opts.Registerer, r.passed, r.countGaps)
+
+	// The next start may expect the file. A lost one stays so until the caller has recorded a gap, since a crash may come first.
+	if !r.gapsUnknown {
+		if err := r.update(func(*state) {}); err != nil {
+			opts.Logger.Warn("Could not save the state of repair; the next comparison tries again", "err", err)
+		}
+	}
 	return r, nil
 }
+
+// GapsUnknown reports whether the file was lost or corrupt. The caller must then assume the worst, and record that with Lacks.
+func (r *Repairer) GapsUnknown() bool { return r.gapsUnknown }
 
 // Gaps returns the gaps that this node has found itself.
 func (r *Repairer) Gaps() []Gap {
@@ -101,7 +113,8 @@ func (r *Repairer) update(change func(*state)) error {
 	r.saving.Lock()
 	defer r.saving.Unlock()
 	next := r.change(change)
-	if err := durable.Replace(r.opts.FS, r.path(), durable.Encode(next)); err != nil {
+	text := durable.EncodeMaybeChecked(r.opts.MayChecksum, checkedVersion, next)
+	if err := durable.Replace(r.opts.FS, r.path(), text); err != nil {
 		return fmt.Errorf("save the repair state: %w", err)
 	}
 	return nil

@@ -12,7 +12,9 @@ import (
 const (
 	stateFile    = "repair.json"
 	stateVersion = 1
-	maxState     = 1 << 20 // bytes
+	// checkedVersion is that of the file if it wraps the state with a checksum.
+	checkedVersion = 2
+	maxState       = 1 << 20 // bytes
 	// maxGaps is how many gaps are saved; with more, neighbours are joined.
 	maxGaps = 256
 )
@@ -38,7 +40,7 @@ type state struct {
 
 func decodeState(text []byte) (*state, error) {
 	s := &state{}
-	if err := durable.Decode(text, s); err != nil {
+	if err := durable.DecodeMaybeChecked(text, checkedVersion, s); err != nil {
 		return nil, fmt.Errorf("decode the repair state: %w", err)
 	}
 	if s.Version != stateVersion {
@@ -55,10 +57,10 @@ func decodeState(text []byte) (*state, error) {
 	return s, nil
 }
 
-// load reads the state. If that fails, everything is compared again, which also finds samples that the node has lost.
+// load reads the state.
 func (r *Repairer) load() (*state, error) {
 	text, err := durable.Read(r.opts.FS, r.path(), maxState)
-	if errors.Is(err, os.ErrNotExist) {
+	if errors.Is(err, os.ErrNotExist) && !r.opts.ExpectsFile {
 		return &state{Version: stateVersion}, nil
 	}
 	if err != nil {

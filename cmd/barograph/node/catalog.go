@@ -26,6 +26,16 @@ func (s *stack) openCatalog(c *scope) error {
 		s.logger.Warn("The end of the file of pushed groups is corrupt; its newest groups are not stored again until they are pushed",
 			"file", groups.FileName, "bytes", lost)
 	}
+	if s.member == nil {
+		wasMissing, err := file.Create()
+		if wasMissing && s.expectsFiles {
+			s.logger.Warn("The file of pushed groups is missing; its groups are not stored again until they are pushed", "file", groups.FileName)
+		}
+		if err != nil { // The disk may be full.
+			s.logger.Warn("Could not create the file of pushed groups; the first push tries again", "err", err)
+		}
+	}
+
 	opts := catalog.ClusterOptions{Peers: s.peers, Origin: catalog.OpenOrigin(s.cfg.disk, s.cfg.Storage.Path, s.logger), Logger: s.logger}
 	if s.member != nil {
 		opts.Barrier = func(ctx context.Context) error {

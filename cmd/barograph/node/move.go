@@ -25,6 +25,7 @@ func (r *member) newMover(engine *querier.Engine) (err error) {
 		Self:  c.Self(), Placement: c.Placement, Changed: c.Changed, Fenced: c.Fenced, Gaps: r.ownGaps, Filled: c.Filled,
 		Copy: r.copyShards, Extents: engine.Shards().Extents,
 		MaySavePosition: func() bool { return c.AllSupport(protocol.ResumableMoves) },
+		MayChecksum:     r.node.gate(protocol.StateChecksums),
 		Report: func(p move.Progress) {
 			f := cluster.Filling(p)
 			if err := c.PublishFilling(f); err != nil {

@@ -96,6 +96,7 @@ type Node struct {
 
 	tenure               upgrade.Tenure
 	afterUnmarkedRelease bool // No release from 0.5.0 on was the last to use the data directory.
+	expectsFiles         bool // see hasWrittenFiles
 
 	cachedVersion protocol.Cached                   // at the start
 	versioned     atomic.Pointer[upgrade.Cluster]   // nil before the Raft group is open

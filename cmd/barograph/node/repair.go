@@ -45,8 +45,8 @@ func (r *member) newRepairer() (err error) {
 			}
 			return errors.Join(errs...)
 		},
-		Throttle: r.throttle,
-		Dir:      r.node.cfg.Storage.Path, FS: r.node.cfg.disk, Logger: r.node.logger, Registerer: r.node.registry,
+		Throttle: r.throttle, ExpectsFile: r.node.expectsFiles, MayChecksum: r.node.gate(protocol.StateChecksums),
+		Dir: r.node.cfg.Storage.Path, FS: r.node.cfg.disk, Logger: r.node.logger, Registerer: r.node.registry,
 	}); err != nil {
 		return err
 	}

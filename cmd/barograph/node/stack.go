@@ -215,6 +215,7 @@ func (s *stack) openPeers(c *scope) error {
 	if err != nil {
 		return err
 	}
+	s.expectsFiles = !created && s.hasWrittenFiles()
 	s.states = newStates()
 	s.states.merge.Clock = s.clock
 	if s.cfg.seedStates != nil {

@@ -49,6 +49,13 @@ func (s *stack) assumeSnapshotVersion() error {
 	return nil
 }
 
+// hasWrittenFiles reports whether a release from 0.8.0 on has run on the data directory, in the same cluster or standalone. Those write
+// horizon, repair.json and pushed-groups even if there is nothing to record, so a missing one has been lost.
+func (n *Node) hasWrittenFiles() bool {
+	version := n.cachedVersion.For(n.cfg.Cluster.Name)
+	return version >= protocol.Release080 || version != 0 && !n.tenure.FirstStart
+}
+
 // marker returns the content of markerFile.
 func (n *Node) marker() upgrade.Tenure {
 	return upgrade.Tenure{Protocol: min(n.tenure.Protocol, protocol.Release050), Since: n.tenure.Since}

@@ -73,6 +73,14 @@ func OpenFile(fs vfs.FS, dir string) (f *File, lost int, err error) {
 	return f, lost, err
 }
 
+// Create writes a file without groups if there is none, so that a later start can tell that it was lost. It must precede any Put.
+func (f *File) Create() (wasMissing bool, err error) {
+	if _, err := f.fs.Stat(f.path); !errors.Is(err, os.ErrNotExist) {
+		return false, err
+	}
+	return true, durable.Replace(f.fs, f.path, []byte{fileVersion})
+}
+
 // ReadFile calls each for every record of a file in turn, and returns how many bytes at the end are damaged. The list is empty where the group
 // has ended. It may be kept.
 func ReadFile(fs vfs.FS, path string, each func(g Group, list []byte)) (damaged int, err error) {

@@ -58,6 +58,13 @@ func Open(opts Options) (*Detector, error) {
 		return d, opts.DB.ForgetLoss()
 	}
 
+	// The file of repair may have been the only record of a loss.
+	if opts.Repairer.GapsUnknown() {
+		if err := d.lackAllUntil(d.startedAt()); err != nil {
+			opts.Logger.Error("Could not save a gap of this node", "err", err)
+		}
+	}
+
 	// The storage can't tell a new store from one that an earlier release has lost together with its WAL.
 	loss := opts.DB.Loss()
 	if opts.DB.Created() {

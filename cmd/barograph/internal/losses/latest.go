@@ -61,6 +61,9 @@ func OpenLatest(fs vfs.FS, dir string, logger *slog.Logger) *Latest {
 // Noticed returns when the latest loss was noticed, in Unix ms, or 0 if there has been none.
 func (l *Latest) Noticed() int64 { return l.record().Noticed }
 
+// ReportedBefore returns the end of the unacknowledged loss that was last observed, in Unix ms, or 0 if there is none.
+func (l *Latest) ReportedBefore() int64 { return l.record().Reported.Before }
+
 func (l *Latest) record() latestRecord {
 	l.mu.Lock()
 	defer l.mu.Unlock()
