@@ -2,7 +2,6 @@ package node
 
 import (
 	"fmt"
-	"log/slog"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -76,13 +75,8 @@ func (c *slipCluster) requireNothingLost() {
 
 // requireRefusal starts the victim, which must exit without having changed its disk.
 func (c *slipCluster) requireRefusal(text string) {
-	cfg, before := c.victim.cfg, c.victim.mem.String()
-	cfg.disk, cfg.network, cfg.Logger = c.victim.disk(), c.net.Host(c.victim.name), slog.New(slog.DiscardHandler)
-	n, err := New(cfg)
-	if err == nil {
-		err = n.Run(c.t.Context())
-	}
-	require.ErrorContains(c.t, err, text)
+	before := c.victim.mem.String()
+	require.ErrorContains(c.t, c.runUntilExit(c.victim), text)
 	require.Equal(c.t, before, c.victim.mem.String())
 }
 

@@ -21,14 +21,7 @@ import (
 func TestLostSamples(t *testing.T) {
 	testenv.NoRace(t)
 	on := func(nodes, factor int, play func(*losing)) operation {
-		return operation{nodes, factor, func(m *simulation) {
-			l := &losing{simulation: m, late: time.Now().Add(-48 * time.Hour)}
-			for _, n := range m.nodes {
-				n.cfg.Cluster.Shards = monthShards
-				n.cfg.opened = func(db *storage.DB) { l.stores.Store(n, db) }
-			}
-			play(l)
-		}}
+		return operation{nodes, factor, func(m *simulation) { play(newLosing(m)) }}
 	}
 	runOperations(t, map[string]operation{
 		"WAL of each node in turn":         on(3, 3, (*losing).walsInTurn),
@@ -56,6 +49,15 @@ type losing struct {
 	late    time.Time // long before the times that any other gap covers
 	batches int       // that the cluster should have, each at the present and at late
 	stores  sync.Map  // the latest *storage.DB of each node
+}
+
+func newLosing(m *simulation) *losing {
+	l := &losing{simulation: m, late: time.Now().Add(-48 * time.Hour)}
+	for _, n := range m.nodes {
+		n.cfg.Cluster.Shards = monthShards
+		n.cfg.opened = func(db *storage.DB) { l.stores.Store(n, db) }
+	}
+	return l
 }
 
 // startReady also waits for the durable change logs, which a new store gets at its first maintenance. Losses are detected by them.

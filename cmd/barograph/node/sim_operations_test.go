@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"net/http"
 	"testing"
 	"time"
@@ -45,6 +46,21 @@ func (m *simulation) startServing(nodes ...*simNode) {
 	for _, n := range nodes {
 		require.True(m.t, m.eventually(2*time.Minute, n.running().node.Ready), "%s is not ready", n.name)
 	}
+}
+
+// runUntilExit runs a node that is stopped, and returns why it has exited, or nil if it has run for a minute.
+func (m *simulation) runUntilExit(n *simNode) error {
+	cfg := n.cfg
+	cfg.disk, cfg.network = n.disk(), m.net.Host(n.name)
+	node, err := New(cfg)
+	if err != nil {
+		return err
+	}
+
+	ctx, cancel := context.WithCancel(m.t.Context())
+	defer cancel()
+	defer time.AfterFunc(time.Minute, cancel).Stop()
+	return node.Run(ctx)
 }
 
 func (m *simulation) stopEach() {
