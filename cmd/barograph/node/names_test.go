@@ -22,7 +22,7 @@ import (
 var rareFiles = []string{
 	"build/Nd-N-N-N.sst", "build/Nh-N-N-N.sst", "build/Nm-N-N-N.sst", "had-users", "had-users.new", "new-data", "new-data.new",
 	"alarms", "alarms.new", "alertmanager-config", "alertmanager-config.new", "clock-jump", "clock-jump.new", "disk-probe", "writes",
-	"acknowledged-raw-N-N", "acknowledged-raw-N-N.new",
+	"acknowledged-raw-N-N", "acknowledged-raw-N-N.new", "rescue", "rescue.new", "snapshots/TIME-RANDOM/rescued", "snapshots/TIME-RANDOM/rescued.new",
 	"latest-loss", "latest-loss.new", "samples-lost", "samples-lost.new", "unsynced", "unsynced.new",
 	"horizon", "horizon.new", "role.json", "role.json.new", "scopes", "scopes.new", "snapshots", "store/snapshot",
 	"snapshots/TIME-RANDOM/catalog", "snapshots/TIME-RANDOM/catalog.new", "snapshots/TIME-RANDOM/snapshot.json", "snapshots/TIME-RANDOM/snapshot.json.new",
