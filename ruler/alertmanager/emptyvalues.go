@@ -37,7 +37,8 @@ func dropNils(v reflect.Value, key string, report func(key string)) {
 		dropNils(v.Elem(), key, report)
 	case reflect.Struct:
 		for field, value := range v.Fields() {
-			if name, _, _ := strings.Cut(field.Tag.Get("yaml"), ","); field.IsExported() {
+			if field.IsExported() {
+				name, _, _ := strings.Cut(field.Tag.Get("yaml"), ",")
 				dropNils(value, name, report)
 			}
 		}
