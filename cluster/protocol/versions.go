@@ -64,6 +64,7 @@ const (
 
 	MorePushedGroups = Release070 // commands with a higher limit on the lists of pushed series
 
+	SettingVotes   = Release080 // the gossip key settings, which only the node that publishes it must support
 	ZeroThresholds = Release080 // Exponential histograms of OTLP keep the width of their zero bucket.
 	StateChecksums = Release080 // The files placement, horizon, repair.json and fill.json have checksums.
 

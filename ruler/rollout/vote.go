@@ -5,6 +5,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/barograph-db/barograph/cluster/vote"
 	"github.com/barograph-db/barograph/ruler/ledger"
 )
 
@@ -67,23 +68,17 @@ func (n Node) HasFiles(view *ledger.View) bool {
 // Beating the set in force is not enough, since the node that has just lost its files may have been the only one with the latest
 // edit. A dead voter still counts against the candidate, so that a death never decides the vote.
 func Wins(candidate, inForce Set, voters []Node) bool {
-	support := 0
-	others := map[uint64]int{}
+	supporters := 0
+	var rivals []uint64
 	for _, n := range voters {
 		switch {
 		case n.Files == nil:
-			others[inForce.Names]++
+			rivals = append(rivals, inForce.Names)
 		case n.Files.Names != candidate.Names:
-			others[n.Files.Names]++
+			rivals = append(rivals, n.Files.Names)
 		case n.Alive && *n.Files == candidate:
-			support++
+			supporters++
 		}
 	}
-
-	for _, votes := range others {
-		if votes >= support {
-			return false
-		}
-	}
-	return support > 0
+	return vote.Wins(supporters, rivals)
 }
