@@ -20,6 +20,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/links"
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cluster/rpc"
+	"github.com/barograph-db/barograph/cluster/vote"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -46,6 +47,8 @@ type Cluster struct {
 	register   *register
 	cache      placementCache
 	reconciler reconciler
+	settings   *vote.Board
+	hold       atomic.Int64 // see Hold
 	started    time.Time
 	isolated   atomic.Pointer[time.Time]  // from when Isolated is true, unless there is a leader before
 	recovers   atomic.Bool                // the Raft group will be replaced at the next start
@@ -78,6 +81,7 @@ type Cluster struct {
 // New loads the node's saved cluster state and creates its parts. It starts nothing. RPC methods must be registered
 // before Run.
 func New(opts Options) (*Cluster, error) {
+	givenHold := opts.Hold
 	opts.EnsureDefaults()
 	if err := opts.Validate(); err != nil {
 		return nil, err
@@ -115,6 +119,9 @@ func New(opts Options) (*Cluster, error) {
 		Remembered: remembered, LastAddress: lastAddress, Verify: verifyByHandshake(dial),
 		Now: opts.Now, Network: opts.Network, Logger: opts.Logger, Registerer: opts.Registerer,
 	}); err != nil {
+		return nil, err
+	}
+	if err = c.openSettings(givenHold); err != nil {
 		return nil, err
 	}
 	if c.links, err = c.newLinkMonitor(); err != nil {

@@ -32,6 +32,8 @@ type member struct {
 	handedOff uint64
 	// replacesByName is set if the node has started empty, and takes the place of a dead one with its name at any address.
 	replacesByName bool
+	// lacks is set if the node has a gap that hints or repair can close.
+	lacks bool
 }
 
 // mayBeOf reports whether the node belongs to the cluster, or may be added to it.
@@ -199,13 +201,16 @@ func decide(now time.Time, p *placement.Placement, clusterID placement.NodeID, m
 			return s, true
 		}
 	}
-	var down []placement.NodeID
+	var down, lacking []placement.NodeID
 	for _, m := range members {
 		if !m.alive {
 			down = append(down, m.ID)
 		}
+		if m.lacks {
+			lacking = append(lacking, m.ID)
+		}
 	}
-	return try(p.Next(want.moves*max(1, len(p.Shards)/defaultShards), down...), nil, "shard moves start or are cancelled")
+	return try(p.NextWithGaps(want.moves*max(1, len(p.Shards)/defaultShards), down, lacking), nil, "shard moves start or are cancelled")
 }
 
 // joinOthers extends a step that adds a node, so that it adds all other new members in the same epoch. That is safe

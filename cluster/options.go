@@ -61,10 +61,10 @@ type Options struct {
 	// Shards is the number of shards of a new cluster, a power of two; default 256.
 	Shards int
 	// Factor is how many replicas each shard should have; there may be fewer nodes. By default it does not change, and
-	// is 3 in a new cluster. The value of the Raft leader counts, so all nodes should have the same one, or none.
+	// is 3 in a new cluster. The nodes vote on it (see package vote).
 	Factor int
-	// Hold is how long a node must be dead before its replicas are replaced; default 5 minutes, so that a restart moves
-	// nothing. The value of the Raft leader counts.
+	// Hold is how long a node must be dead before its replicas are replaced. By default it does not change, and is
+	// 5 minutes at first, so that a restart moves nothing. The nodes vote on it too.
 	Hold time.Duration
 	// Moves is how many moves a node may take part in at the same time; default 32. With more than 256 shards the limit
 	// grows in proportion. Moves that start together are copied together, and wait together until all nodes know them.

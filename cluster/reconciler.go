@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"log/slog"
 	"slices"
@@ -17,6 +16,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cluster/rpc"
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 // reconciler has what runReconciler remembers from one call of act to the next.
@@ -29,7 +29,9 @@ type reconciler struct {
 	settled   lasting                   // and no node uses another placement for its writes than that of epoch
 	epoch     uint64
 	spread    string // saved list of the shards that are spread; only keepFiles uses it
-	regions   string // logged nodes with another --cluster.region
+	// agreedHold is the hold time in force, in nanoseconds; 0 until a leader has decided on one.
+	agreedHold uint64
+	regions    string // logged nodes with another --cluster.region
 	// rest is the last input for which decide had nothing to do. It looks at all shards to find that out. Only the
 	// goroutine of lead uses it.
 	rest decisionInput
@@ -111,14 +113,17 @@ type observation struct {
 	agreed  agreed
 	members []member
 	sound   bool
+	factor  int // that the placement should have
 }
 
 // act does what every node does after a change. It waits neither for other nodes nor for the disk.
 func (c *Cluster) act(list []gossip.Member) observation {
 	c.publishHalt()
 	c.watchClock()
+	tally := c.settings.Tally()
+	c.followHold(tally)
 	if _, led := c.Leader(); led {
-		c.isolated.Store(new(time.Now().Add(c.opts.Hold)))
+		c.isolated.Store(new(time.Now().Add(c.Hold())))
 	}
 	now := c.register.get()
 	members := c.seen(list, now.placement)
@@ -133,7 +138,12 @@ func (c *Cluster) act(list []gossip.Member) observation {
 	if settled {
 		c.spread(now)
 	}
-	return observation{now, members, sound}
+
+	lacking := c.Completeness().Lacking(completeness.Shrink, series.Always())
+	for i := range members {
+		members[i].lacks = slices.Contains(lacking, members[i].ID)
+	}
+	return observation{agreed: now, members: members, sound: sound, factor: decideFactor(now.placement.Factor, tally.Ballots(FactorSetting))}
 }
 
 // lead changes the cluster according to the latest observation, until ctx is done. That can wait for other nodes for
@@ -166,7 +176,7 @@ func (c *Cluster) reconcile(ctx context.Context, o observation) {
 	}
 	c.verifyNewcomers(ctx, now, members)
 	c.appoint(ctx, now, members)
-	want := wanted{factor: c.opts.Factor, hold: c.opts.Hold, moves: c.opts.Moves, sound: sound, forwarding: c.AllSupport(protocol.Forwarding)}
+	want := wanted{factor: o.factor, hold: c.Hold(), moves: c.opts.Moves, sound: sound, forwarding: c.AllSupport(protocol.Forwarding)}
 	q := newDecisionInput(time.Now(), now.placement, now.clusterID, members, want)
 	if q.equal(c.reconciler.rest) {
 		return
@@ -288,7 +298,7 @@ func (c *Cluster) bootstrap(ctx context.Context, members []member) {
 	if lowestAnnounced(members) < protocol.Forwarding {
 		create = placement.Bootstrap
 	}
-	first, err := create(bits, cmp.Or(c.opts.Factor, defaultFactor), with)
+	first, err := create(bits, c.firstFactor(with), with)
 	if err == nil {
 		err = c.recordFirstVersion(ctx, members)
 	}

@@ -40,7 +40,7 @@ func (c *Cluster) wantedServers(now []consensus.Server, a agreed, members []memb
 		}
 		candidates = append(candidates, candidate)
 	}
-	return consensus.Voters(now, candidates, maxVoters, c.opts.Hold)
+	return consensus.Voters(now, candidates, maxVoters, c.Hold())
 }
 
 // appoint adds and removes Raft servers and voters as needed. A removed node keeps its vote until another node has it.

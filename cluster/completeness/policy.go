@@ -22,6 +22,8 @@ const (
 	Repair
 	// Snapshot asks whether a snapshot of this node is behind the other replicas.
 	Snapshot
+	// Shrink asks whether a replica lacks so little that a superfluous one of its shard may be given up.
+	Shrink
 
 	decisionCount
 )
@@ -53,6 +55,7 @@ var table = [decisionCount][causeCount]cell{
 	Vouch:      {yes, yes, yes, no, yes, no, no, no, no, no, no},
 	Repair:     {no, no, yes, no, no, no, no, no, no, no, no},
 	Snapshot:   {yes, yes, yes, yes, yes, no, yes, yes, no, no, no},
+	Shrink:     {yes, yes, yes, yes, yes, no, no, yes, no, no, no},
 }
 
 // Counts reports whether gaps of a cause affect the decision.

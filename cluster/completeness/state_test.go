@@ -55,17 +55,17 @@ func TestWhichDecisionsAGapAffects(t *testing.T) {
 		state State
 		want  []Decision
 	}{
-		"hints":                {of(published(open, writer)), []Decision{Query, Drop, StopNext, Serve, Settle, FinishMove, Vouch, Snapshot}},
-		"hints on a dead node": {of(published(open, deadWriter)), []Decision{Query, Drop, StopNext, Settle, Vouch, Snapshot}},
-		"discarded hints":      {of(published(closed, deadWriter)), []Decision{Query, Drop, StopNext, Settle, FinishMove, Vouch, Repair, Snapshot}},
-		"missed heartbeats":    {of(published(open, replica)), []Decision{Query, Drop, StopNext, Settle, Snapshot}},
-		"pending repair":       {of(published(closed, replica)), []Decision{Query, Drop, StopNext, Settle, Vouch, Snapshot}},
+		"hints":                {of(published(open, writer)), []Decision{Query, Drop, StopNext, Serve, Settle, FinishMove, Vouch, Snapshot, Shrink}},
+		"hints on a dead node": {of(published(open, deadWriter)), []Decision{Query, Drop, StopNext, Settle, Vouch, Snapshot, Shrink}},
+		"discarded hints":      {of(published(closed, deadWriter)), []Decision{Query, Drop, StopNext, Settle, FinishMove, Vouch, Repair, Snapshot, Shrink}},
+		"missed heartbeats":    {of(published(open, replica)), []Decision{Query, Drop, StopNext, Settle, Snapshot, Shrink}},
+		"pending repair":       {of(published(closed, replica)), []Decision{Query, Drop, StopNext, Settle, Vouch, Snapshot, Shrink}},
 
 		"own gap":             {collected(func(s *Sources) *func() []placement.Gap { return &s.Own }), []Decision{Query}},
 		"relayed gap":         {collected(func(s *Sources) *func() []placement.Gap { return &s.Relayed }), []Decision{Query}},
 		"unverified volume":   {collected(func(s *Sources) *func() []placement.Gap { return &s.Unverified }), []Decision{Query, Snapshot}},
-		"unconfirmed history": {collected(func(s *Sources) *func() []placement.Gap { return &s.Unconfirmed }), []Decision{Query, Drop, Snapshot}},
-		"unconfirmed peer":    {collected(func(s *Sources) *func() []placement.Gap { return &s.UnconfirmedPeers }), []Decision{Query, Drop, Snapshot}},
+		"unconfirmed history": {collected(func(s *Sources) *func() []placement.Gap { return &s.Unconfirmed }), []Decision{Query, Drop, Snapshot, Shrink}},
+		"unconfirmed peer":    {collected(func(s *Sources) *func() []placement.Gap { return &s.UnconfirmedPeers }), []Decision{Query, Drop, Snapshot, Shrink}},
 		"pending deletion":    {collected(func(s *Sources) *func() []placement.Gap { return &s.Undeleted }), []Decision{Query}},
 		"horizon":             {withHorizons([]placement.Gap{closed}, Loss{}), []Decision{Query}},
 		"recorded loss":       {withHorizons(nil, loss), []Decision{Query, Drop}},

@@ -37,8 +37,15 @@ func (p *Placement) Left() []Move {
 // changes, it returns p itself.
 //
 // Next starts no move to a node that is down, and cancels one if writes would have to wait for that node. While lost
-// replicas are being restored, a grouped placement starts no moves between active nodes.
+// replicas are being restored, a grouped placement starts no moves between active nodes. A superfluous replica on a living
+// node stays while one that is to remain is down.
 func (p *Placement) Next(perNode int, down ...NodeID) *Placement {
+	return p.NextWithGaps(perNode, down, nil)
+}
+
+// NextWithGaps is like Next, but a superfluous replica also stays while one that is to remain is on a node that lacks samples, since repair
+// may have to fetch them from it.
+func (p *Placement) NextWithGaps(perNode int, down, lacking []NodeID) *Placement {
 	target := p.Target()
 	next := p.step()
 	changed := next.giveUp(target, down)
@@ -58,7 +65,13 @@ func (p *Placement) Next(perNode int, down ...NodeID) *Placement {
 			next.Fence, changed = next.Epoch, true
 		}
 	}
+	unsound := slices.Concat(down, lacking)
 	for _, m := range spare {
+		isUnsound := func(id NodeID) bool { return slices.Contains(unsound, id) }
+		if !slices.Contains(down, m.For) && slices.ContainsFunc(target[m.Shard], isUnsound) {
+			continue
+		}
+
 		held := next.Held(m.Shard)
 		next.setShard(m.Shard, next.wholeIDs(m.Shard, m.For), nil)
 		next.hold(m.Shard, held-1)
