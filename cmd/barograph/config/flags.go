@@ -139,7 +139,7 @@ type ClusterFlags struct {
 	// Shards is the number of shards of a new cluster and of its data directories; 0 is that of the data directory, which
 	// is 256 for a new one.
 	Shards int
-	// HoldTime is how long a dead node keeps its place; default 5m.
+	// HoldTime is how long a dead node keeps its place; 0 leaves it as it is, and it is 5m at first.
 	HoldTime Duration
 	// DiskStallTimeout is how long the disk may stall before the node exits; default 1m. 0 is never.
 	DiskStallTimeout OptionalDuration
@@ -227,12 +227,12 @@ func (c *Flags) Register(cmd *kingpin.CmdClause) {
 		PlaceHolder("NAME").StringVar(&c.Cluster.Zone)
 	cmd.Flag("cluster.weight", "The node's share of the shards, relative to the weights of the other nodes.").
 		Default("1").Uint32Var(&c.Cluster.Weight)
-	cmd.Flag("cluster.replication-factor", "Number of replicas of each shard, provided that there are enough nodes. Use the same value on all nodes. Default: unchanged, or 3 in a new cluster.").
+	cmd.Flag("cluster.replication-factor", "Number of replicas of each shard, provided that there are enough nodes. The value of most nodes takes effect. Default: unchanged, or 3 in a new cluster.").
 		PlaceHolder("N").IntVar(&c.Cluster.ReplicationFactor)
 	cmd.Flag("cluster.shards", "Number of shards in a new cluster. It must be a power of two, at most 4096, and cannot be changed later. Nodes that join adopt the cluster's value. Default: 256.").
 		PlaceHolder("N").IntVar(&c.Cluster.Shards)
-	cmd.Flag("cluster.hold-time", "How long a node may be down before other nodes take over its shards. Use the same value on all nodes.").
-		Default("5m").SetValue(&c.Cluster.HoldTime)
+	cmd.Flag("cluster.hold-time", "How long a node may be down before other nodes take over its shards. The value of most nodes takes effect. Default: unchanged, or 5m after a start of all nodes.").
+		PlaceHolder("DURATION").SetValue(&c.Cluster.HoldTime)
 	cmd.Flag("cluster.disk-stall-timeout", "How long the disk may stall before the node exits, provided that the other nodes can do without it. At least 20s; 0 disables the exit. Default: 1m.").
 		PlaceHolder("DURATION").SetValue(&c.Cluster.DiskStallTimeout)
 	cmd.Flag("cluster.bootstrap-expect", "Number of nodes that must discover each other before one of them bootstraps the cluster. Default: 1 without --cluster.join; with it, the node only joins an existing cluster.").

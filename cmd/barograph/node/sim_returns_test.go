@@ -17,6 +17,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/rescue"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
+	"github.com/barograph-db/barograph/cmd/barograph/problems"
 	"github.com/barograph-db/barograph/cmd/barograph/retention"
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
@@ -140,10 +141,7 @@ func (r *returns) sometimes() bool { return r.faults.IntN(2) == 0 }
 
 // reports returns whether a node has a problem about itself.
 func (m *simulation) reports(n *simNode, id string) bool {
-	type problem struct{ ID, Node string }
-	list, ok := data[struct{ Problems []problem }](n.running(), http.MethodGet, "/api/v1/status/problems")
-	require.True(m.t, ok)
-	return slices.Contains(list.Problems, problem{ID: id, Node: n.name})
+	return slices.ContainsFunc(m.problemsWithID(n, id), func(p problems.Problem) bool { return p.Node == n.name })
 }
 
 func (r *returns) writeBatches(at time.Time) {

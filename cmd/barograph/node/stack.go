@@ -12,6 +12,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cluster/upgrade"
+	"github.com/barograph-db/barograph/cluster/vote"
 	"github.com/barograph-db/barograph/cmd/barograph/access"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/dashboards"
@@ -52,6 +53,7 @@ type stack struct {
 	peers      peers.Peers       // member.cluster or standalone
 	member     *member           // nil on a standalone node
 	standalone *peers.Standalone // nil in a cluster
+	settings   *vote.Board
 
 	appender    ingest.Appender          // for the node's own samples
 	clients     ingest.Appender          // for the samples that clients send
@@ -97,6 +99,7 @@ func (s *stack) components() []component {
 		{name: "access control", start: s.recordUsers},
 		{name: "scopes", start: s.recordScopes},
 		{name: "peers", start: s.openPeers},
+		{name: "shared settings", start: s.openSettings},
 		// These register their RPC methods, so they are built before the node joins its cluster.
 		{name: "write path", start: s.openWritePath},
 		{name: "query path", start: s.openQueryPath},

@@ -166,6 +166,7 @@ func (c *checker) known(now time.Time, own []cluster.HealthCondition) Known {
 		k.Unanswered, k.Silent = m.unanswered(now), m.Silent()
 		k.Links = m.Cluster.Links().Links()
 		k.Shortfall = m.Horizon.Shortfall()
+		k.Differences = m.differences()
 	}
 	if m != nil && m.View() != nil { // In any phase, or a node that stops would resolve the alarm.
 		k.Lost = m.View().Lost()

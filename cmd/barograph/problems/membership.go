@@ -60,7 +60,7 @@ func describeClusterRenamed(l *list, n *cluster.NodeStatus, s Condition) Problem
 
 func describeFactorDiffers(_ *list, n *cluster.NodeStatus, s Condition) Problem {
 	return Problem{
-		Text: fmt.Sprintf("%s has --cluster.replication-factor=%d, but the cluster's factor is %s. The value of the Raft leader takes effect.", n.Name, s.Count, s.Text),
+		Text: fmt.Sprintf("%s has --cluster.replication-factor=%d, but the cluster's factor is %s. The value of most nodes takes effect, and a lower one only while all nodes are up.", n.Name, s.Count, s.Text),
 		Mend: "Give all nodes the same --cluster.replication-factor.",
 	}
 }

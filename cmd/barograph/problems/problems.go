@@ -82,6 +82,8 @@ type Known struct {
 	Paused []string
 	// DifferingRuleFiles has the names of the nodes whose rule files are not in force.
 	DifferingRuleFiles []string
+	// Differences are the settings that the nodes should share, but do not.
+	Differences []Difference
 	// RuleStateFull is set if rules leave out alerts for lack of room.
 	RuleStateFull bool
 	// Now is the current time, and Started the start of this node. If Now is zero, the lag of a standby is not checked.
@@ -174,8 +176,10 @@ var kinds = []kind{
 	{"node-region", Warning, 0, 0},
 	{duplicateNodeName, Warning, soon, 0},
 	{zonesDiffer, Warning, soon, 0},
-	{factorDiffers, Warning, soon, 0},
+	{factorDiffers, Warning, rolloutTime, 0},
+	{settingsDiffer, Warning, rolloutTime, 0},
 	{tooFewNodes, Warning, soon, 0},
+	{nodeIndispensable, Warning, 30 * time.Second, 0},
 	{"shards-thin", Warning, soon, 0},
 	{daysUnderReplicated, Warning, soon, 0},
 	{samplesLost, Warning, 0, 0},
@@ -274,6 +278,8 @@ func List(k Known) []Problem {
 	l.brokenLinks()
 	l.duplicateNames()
 	l.zones()
+	l.indispensableNodes()
+	l.differences()
 	l.clocks()
 	l.versions()
 	l.upgrade()

@@ -44,6 +44,9 @@ func (m *Monitor) Replay() *storage.ReplayProgress { return m.replay.Load() }
 func (m *Monitor) startConditions() []cluster.HealthCondition {
 	flags := &m.opts.Flags.Cluster
 	took, hold := time.Duration(m.startTook.Load()), cmp.Or(time.Duration(flags.HoldTime), cluster.DefaultHold)
+	if member := m.member.Load(); member != nil {
+		hold = member.Cluster.Hold()
+	}
 	if flags.Name == "" || took <= hold/2 {
 		return nil
 	}

@@ -11,6 +11,8 @@ image:
 replicas: 3
 
 # Keeps one replica of the data in each availability zone. It needs Kubernetes 1.35, which gives pods the label of their zone.
+# If there are only two zones, set replicas to at least 4, and add --cluster.replication-factor=4 to extraArgs. Otherwise writes
+# stop whenever a pod restarts.
 zones:
   enabled: false
   # Allows an earlier Kubernetes, in which a feature gate or a webhook gives pods the label topology.kubernetes.io/zone.
