@@ -9,7 +9,9 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"golang.org/x/sync/semaphore"
 
+	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cluster/protocol"
+	"github.com/barograph-db/barograph/cluster/vote"
 	"github.com/barograph-db/barograph/ruler/alertmanager/state"
 	"github.com/barograph-db/barograph/storage/scope"
 )
@@ -28,6 +30,9 @@ type Alertmanager struct {
 	cluster  Cluster
 	client   state.Client
 	attached atomic.Bool
+
+	// inForce is the last digest that this node has seen a dispatcher record.
+	inForce atomic.Uint64
 
 	watchesAlarms atomic.Bool
 	alarmRequests chan chan struct{} // from SendAlarms to WatchAlarms, which closes each when it is done
@@ -52,6 +57,8 @@ type setup struct {
 	// config is nil until the file has been valid. err is the error of the last attempt to load it.
 	config *Config
 	err    error
+	// previous is an earlier configuration of this node, which another dispatcher may still use. It may be nil.
+	previous *Config
 	// errChanged is when the files have last become invalid, or valid again.
 	errChanged time.Time
 }
@@ -72,6 +79,9 @@ func New(opts Options) *Alertmanager {
 		err = saved.checkSuccessor(c)
 	}
 	if a.adopt(c, err) == nil {
+		if savedErr == nil && saved.digest != c.digest {
+			a.change(func(s *setup) { s.previous = saved })
+		}
 		return a
 	}
 	if savedErr != nil {
@@ -87,9 +97,13 @@ func New(opts Options) *Alertmanager {
 
 // Attach connects the Alertmanager with its node, which must have locked its data directory. It starts nothing.
 func (a *Alertmanager) Attach(c Cluster) {
+	if c.Settings == nil {
+		c.Settings = vote.NewBoard(c.Peers, func(placement.NodeID) bool { return true })
+	}
 	a.cluster, a.client = c, state.Client{State: c.State, Group: c.Peers, Clock: a.opts.Clock}
 	a.handleRelays()
 	a.attached.Store(true)
+	a.publishDigest()
 	a.save()
 }
 
@@ -128,6 +142,9 @@ func (a *Alertmanager) adopt(c *Config, err error) error {
 			s.errChanged = time.Now()
 		}
 		if s.err = err; err == nil {
+			if s.config != nil && s.config.digest != c.digest && ballotOf(s.config.digest) == a.inForce.Load() {
+				s.previous = s.config
+			}
 			s.config = c
 		}
 	})
@@ -137,6 +154,7 @@ func (a *Alertmanager) adopt(c *Config, err error) error {
 	}
 	a.metrics.configOK.Set(1)
 	a.metrics.prepare(c)
+	a.publishDigest()
 	a.save()
 	for _, w := range c.Warnings {
 		a.opts.Logger.Warn("A setting of Alertmanager is probably a mistake", "file", a.opts.File, "warning", w)
@@ -182,7 +200,7 @@ type Status struct {
 	HasConfig bool
 	// Upgrading is set while some nodes do not support it.
 	Upgrading bool
-	// Differs is set if the dispatcher has another configuration.
+	// Differs is set if another configuration has won the vote.
 	Differs bool
 	// Failing has the integrations that keep failing, if this node is the dispatcher.
 	Failing []Failure
@@ -205,7 +223,7 @@ type Failure struct {
 	Err                   string
 }
 
-// ConfigDigest identifies the configuration in force. It is empty if there is none.
+// ConfigDigest identifies the configuration of this node. It is empty if there is none.
 func (a *Alertmanager) ConfigDigest() string {
 	if c := a.setup.Load().config; c != nil {
 		return c.digest
@@ -221,9 +239,12 @@ func (a *Alertmanager) Status() Status {
 		status.Failing, status.Backlogs = t.failing, t.backlogs
 	}
 	if a.attached.Load() && a.cluster.Peers.Placement() != nil {
-		d := a.client.Dispatcher()
 		status.Upgrading = !a.cluster.Peers.AllSupport(protocol.Alertmanager)
-		status.Differs = s.config != nil && d.Config != "" && d.Config != s.config.digest && d.Node != a.cluster.Peers.Self().String()
+
+		// Nodes whose votes are unknown may have no file at all, unless one of them is the dispatcher.
+		m, dispatcher := a.countVotes(s), a.client.Dispatcher().Node
+		otherDispatches := dispatcher != "" && dispatcher != a.cluster.Peers.Self().String()
+		status.Differs = m.outvoted() && (otherDispatches || !m.isUnanimous())
 	}
 	return status
 }

@@ -36,8 +36,12 @@ type dispatcher struct {
 	stepTimeout time.Duration
 	// published is what the last step said about this node.
 	published state.Dispatcher
+	standing
 	// inTouch is the time since when senders have been able to post alerts, as far as this node knows.
 	inTouch time.Time
+
+	// inherits is set until the lanes have been built by the configuration of the previous dispatcher.
+	inherits bool
 
 	board   *board
 	rules   *ownAlerts
@@ -56,14 +60,16 @@ type dispatcher struct {
 
 func (a *Alertmanager) newDispatcher(term uint64) *dispatcher {
 	s := a.setup.Load()
+	first := a.setupOfLog(s)
 	return &dispatcher{
-		board: newBoard(s, &a.patterns), rules: &ownAlerts{setup: s, alerting: a.cluster.Alerting},
+		standing: standing{loaded: s, wanted: s}, inherits: first != s,
+		board: newBoard(first, &a.patterns), rules: &ownAlerts{setup: first, alerting: a.cluster.Alerting},
 		Alertmanager: a, journal: newJournal(), term: term, stepTimeout: minStepTimeout,
 		lanes: map[state.Hash]*lane{}, outlets: map[address]*outlet{}, finished: make(chan *attempt),
 	}
 }
 
-// dispatch runs a term until ctx ends or the node is replaced.
+// dispatch runs a term until ctx ends, or the node is outvoted or replaced.
 func (a *Alertmanager) dispatch(ctx context.Context, term uint64) error {
 	d := a.newDispatcher(term)
 	var sends sync.WaitGroup
@@ -76,6 +82,12 @@ func (a *Alertmanager) dispatch(ctx context.Context, term uint64) error {
 	}
 
 	for confirmed := false; ctx.Err() == nil; {
+		d.followVote()
+		if d.isOutvoted() && !d.agreed.IsZero() && d.majority.hasSuccessor() {
+			a.opts.Logger.Warn("The configuration of Alertmanager on this node has not won the vote; handing over the sending of notifications")
+			break
+		}
+
 		began := a.opts.Clock.Now()
 		var due []*attempt
 		wake, stateChanged, ledgerChanged := began, (<-chan struct{})(nil), (<-chan struct{})(nil)
@@ -169,9 +181,8 @@ func (d *dispatcher) collect() {
 // commit proposes the urgent changes, and others for saveTime. Without any, it proposes a step if that is forced, or if the other
 // nodes need to hear of this one.
 func (d *dispatcher) commit(ctx context.Context, force bool) error {
-	s := d.setup.Load()
-	self := state.Dispatcher{Config: s.config.digest, Rank: d.published.Rank}
-	if rank := d.rank(s); d.running == 0 || rank < self.Rank { // Being replaced would lose the outcome of running attempts.
+	self := state.Dispatcher{Config: d.recorded, Rank: d.published.Rank}
+	if rank := d.rank(d.setup.Load(), d.isOutvoted()); d.running == 0 || rank < self.Rank { // Being replaced would lose the outcome of running attempts.
 		self.Rank = rank
 	}
 	if p := d.cluster.Peers.Placement(); p != nil && len(p.Nodes) > 1 && time.Since(d.stepped) >= heartbeatInterval-roundInterval {

@@ -17,6 +17,10 @@
 // ledger and the state, decides what is due, commits that in a Step, and only then sends. It waits until its own copy of the state
 // has each Step, so it never decides by old silences or without an inhibitor, not even right after a start.
 //
+// The nodes vote on the configuration (majority.go). One in the minority claims only after those of the majority, and is replaced
+// as soon as one of them is fit. A dispatcher applies its own reload only when that has won. If a rollout misses it, it hands
+// over after a while, and its successor moves the log to the new configuration (standing.go).
+//
 // # Lanes
 //
 // A lane is one group of alerts on its way to one integration, with one entry in the notification log (lane.go). Lanes are

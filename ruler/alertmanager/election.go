@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/peers"
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/ruler/alertmanager/state"
 	"github.com/barograph-db/barograph/storage/backoff"
 )
@@ -17,44 +18,93 @@ const (
 	takeoverTimeout = 8 * time.Second
 	// electionInterval is how often the other nodes check that.
 	electionInterval = 250 * time.Millisecond
-	// rolloutTimeout is how long a mistake in the files, or its correction, may take to reach all nodes without a takeover.
+	// rolloutTimeout is how long a change of the files, even an invalid one, may take to reach all nodes without a takeover.
 	rolloutTimeout = 45 * time.Second
+	// majorityHeadStart is how long a node in the minority makes no claim after the election of a leader.
+	majorityHeadStart = 2 * time.Second
 )
 
-// The ranks of dispatchers. One that sends nothing still keeps the alerts current, if there is no better one.
+// The ranks of dispatchers, from the best to the worst. One that sends nothing still keeps the alerts current, if there is no better one.
 const (
 	rankFit = iota
+	// rankReloadFailed comes before rankOutvoted, or a broken file that reaches the majority would put the minority in charge.
+	rankReloadFailed
+	rankOutvoted
 	rankUnfit
+	rankUnfitOutvoted
 	rankOff
 )
 
-func (a *Alertmanager) rank(s *setup) int {
-	switch {
+// Releases before 0.8.0 have two ranks besides rankFit.
+const earlierRankUnfit, earlierRankOff = 1, 2
+
+func (a *Alertmanager) rank(s *setup, outvoted bool) int {
+	rank := rankFit
+	switch fit := a.cluster.Fit(); {
 	case s.Off:
-		return rankOff
-	case !a.cluster.Fit(), s.err != nil && time.Since(s.errChanged) >= rolloutTimeout: // Others may have a newer file.
-		return rankUnfit
+		rank = rankOff
+	case !fit && outvoted:
+		rank = rankUnfitOutvoted
+	case !fit:
+		rank = rankUnfit
+	case outvoted:
+		rank = rankOutvoted
+	case s.err != nil && time.Since(s.errChanged) >= rolloutTimeout:
+		rank = rankReloadFailed
 	}
-	return rankFit
+
+	// Nodes compare their ranks with the dispatcher's, so all must use the same scale.
+	switch {
+	case rank == rankFit || a.cluster.Peers.AllSupport(protocol.SettingVotes):
+		return rank
+	case rank == rankOff:
+		return earlierRankOff
+	}
+	return earlierRankUnfit
 }
 
 // claimRank is the rank with which this node challenges a dispatcher.
-func (a *Alertmanager) claimRank(s *setup) int {
+func (a *Alertmanager) claimRank(s *setup, outvoted bool) int {
 	if time.Since(s.errChanged) < rolloutTimeout {
-		return max(a.rank(s), rankUnfit)
+		return max(a.rank(s, outvoted), rankReloadFailed)
 	}
-	return a.rank(s)
+	return a.rank(s, outvoted)
+}
+
+// shouldClaim reports whether this node should try to replace the dispatcher now.
+func (a *Alertmanager) shouldClaim(watch *liveness) bool {
+	s := a.setup.Load()
+	m, dispatcher := a.countVotes(s), watch.seen
+	if !m.overrules(dispatcher) {
+		watch.accepted = time.Now()
+	} else if time.Since(watch.accepted) >= rolloutTimeout {
+		dispatcher.Rank = max(dispatcher.Rank, earlierRankUnfit)
+	}
+	if s.config == nil {
+		return false
+	}
+
+	// The dispatcher's configuration may have won since its last step.
+	if dispatcher.Rank == rankOutvoted && a.cluster.Peers.AllSupport(protocol.SettingVotes) && m.includes(dispatcher) {
+		dispatcher.Rank = rankFit
+	}
+
+	// The patience of all nodes may run out while there is no leader, and the first claim after the election would win.
+	_, hasLeader := a.cluster.Peers.Leader()
+	if m.outvoted() && (!hasLeader || time.Since(watch.elected) < majorityHeadStart) {
+		return false
+	}
+	return time.Since(watch.since) >= a.patience(dispatcher, a.claimRank(s, m.outvoted()))
 }
 
 // Run sends notifications whenever this node is the dispatcher, until ctx ends. It then lets the running ones finish, and hands over.
 func (a *Alertmanager) Run(ctx context.Context) error {
 	defer a.finishRelays(ctx)
-	for watch := (liveness{since: time.Now()}); ctx.Err() == nil; backoff.Sleep(ctx, electionInterval) {
+	for watch := (liveness{since: time.Now(), accepted: time.Now()}); ctx.Err() == nil; backoff.Sleep(ctx, electionInterval) {
 		seen := a.client.Dispatcher()
 		leader, _ := a.cluster.Peers.Leader()
 		watch.observe(seen, leader, time.Now())
-		s := a.setup.Load()
-		if s.config == nil || time.Since(watch.since) < a.patience(seen, a.claimRank(s)) {
+		if !a.shouldClaim(&watch) {
 			continue
 		}
 		attempt, cancel := context.WithTimeout(ctx, minStepTimeout)

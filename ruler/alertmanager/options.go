@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/barograph-db/barograph/cluster/peers"
+	"github.com/barograph-db/barograph/cluster/vote"
 	"github.com/barograph-db/barograph/ruler"
 	"github.com/barograph-db/barograph/ruler/alertmanager/state"
 	"github.com/barograph-db/barograph/ruler/ledger"
@@ -81,11 +82,13 @@ type Settings struct {
 	ScrapeInterval time.Duration
 }
 
-// Cluster connects an Alertmanager with the rest of its node. All fields but Pair and Filling are required.
+// Cluster connects an Alertmanager with the rest of its node. All fields but Settings, Pair and Filling are required.
 type Cluster struct {
 	Peers  peers.Peers
 	State  *state.State
 	Ledger *ledger.State
+	// Settings is where the nodes vote on the configuration. It must be set if the node publishes any other setting.
+	Settings *vote.Board
 	// NodeName is a label of the built-in alert.
 	NodeName string
 	// Alerting returns the alerting rules of a group of the ledger.

@@ -51,9 +51,17 @@ func (d *dispatcher) outlet(to address) *outlet {
 	return d.outlets[to]
 }
 
-// senders returns the nodes in the order in which they try.
+// senders returns the nodes in the order in which they try. Those with other files come last, since their templates may differ.
 func (d *dispatcher) senders() []placement.NodeID {
-	return append([]placement.NodeID{d.cluster.Peers.Self()}, peers.Others(d.cluster.Peers)...)
+	alike, different := []placement.NodeID{d.cluster.Peers.Self()}, []placement.NodeID(nil)
+	for _, id := range peers.Others(d.cluster.Peers) {
+		if d.majority.differs(id) {
+			different = append(different, id)
+		} else {
+			alike = append(alike, id)
+		}
+	}
+	return append(alike, different...)
 }
 
 // blockedUntil returns the time before which a lane gets no attempt.

@@ -101,6 +101,7 @@ func TestNodeWithAnotherFileDeclines(t *testing.T) {
 	inRig(t, basic, func(r *rig) {
 		r.start()
 		r.reload(withReceiver("webhook_configs: [{url: 'http://pager/pager'}, {url: 'http://hooks/hook'}]"))
+		r.start().blocked.Store("pager") // With this node, the new file has a majority.
 		r.nodes[0].blocked.Store("pager")
 		r.fire("a")
 		r.expect(time.Minute, "a+")

@@ -8,7 +8,7 @@ import (
 
 // reload applies a new setup, if there is one. Lanes keep their timers and their members, so no end that is due is lost.
 func (d *dispatcher) reload(now time.Time) {
-	old, next := d.board.setup, d.setup.Load()
+	old, next := d.board.setup, d.wanted
 	if next == old {
 		return
 	}

@@ -106,6 +106,7 @@ func BenchmarkReload(b *testing.B) {
 			}
 			reload := func() {
 				err := n.Reload()
+				d.followVote()
 				d.read(time.Now())
 				require.NoError(b, errors.Join(err, match(d.board, nil), n.look(match)))
 			}

@@ -32,7 +32,16 @@ type flush struct {
 
 // read brings the board and the lanes up to date, and returns channels that are closed by the next change.
 func (d *dispatcher) read(now time.Time) (stateChanged, ledgerChanged <-chan struct{}) {
+	if d.inherits {
+		d.inherits = false
+		d.readAlerts(now)
+	}
 	d.reload(now)
+	return d.readAlerts(now)
+}
+
+// readAlerts is read without a change of the setup.
+func (d *dispatcher) readAlerts(now time.Time) (stateChanged, ledgerChanged <-chan struct{}) {
 	view, stateChanged := d.client.View()
 	groups, ledgerChanged := d.cluster.Ledger.View()
 	d.setView(view)

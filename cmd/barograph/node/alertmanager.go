@@ -48,8 +48,8 @@ func (s *stack) alertingState() state.Client {
 
 // openAlertmanager adds API v2.
 func (s *stack) openAlertmanager(c *scope) error {
-	if s.alertmanager == nil {
-		return nil
+	if s.alertmanager == nil { // A node that publishes nothing would vote for the file in force.
+		return s.settings.Publish(map[string]uint64{alertmanager.FileSetting: 0})
 	}
 	var pair alertmanager.Pair
 	if s.duties.Pairs {
@@ -60,6 +60,7 @@ func (s *stack) openAlertmanager(c *scope) error {
 		Fit: func() bool {
 			return slices.ContainsFunc(s.ruleMembers(), func(m assign.Member) bool { return m.ID == s.peers.Self().String() && m.Alive && !m.Stalled })
 		},
+		Settings:     s.settings,
 		Disconnected: s.fitness.Disconnected,
 		RoleChanged:  func() bool { return errors.Is(context.Cause(c.shutdown), ErrRestart) },
 		Account: func(ctx context.Context, alerts bool) (func(int64) error, func()) {

@@ -88,7 +88,7 @@ func describeAlertmanagerWaits(_ *list, n *cluster.NodeStatus, _ Condition) Prob
 
 func describeAlertmanagerDiffers(_ *list, n *cluster.NodeStatus, _ Condition) Problem {
 	return Problem{
-		Text: n.Name + " has a different Alertmanager configuration from the node that sends notifications. Alerts would be routed differently after a failover.",
+		Text: n.Name + " has a different Alertmanager configuration from the one in force. It sends notifications only if no node with that one can, but routes its built-in alerts by its own.",
 		Mend: "Copy the same alertmanager.yml and templates to all nodes. Then reload each node (SIGHUP).",
 	}
 }

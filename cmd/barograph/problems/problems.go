@@ -206,7 +206,7 @@ var kinds = []kind{
 	{"memory-low", Warning, later, later},
 	{"config-refused", Warning, 0, 0},
 	{"config-differs", Warning, 0, 0},
-	{alertmanagerDiffers, Warning, later, 0},
+	{alertmanagerDiffers, Warning, rolloutTime, 0},
 	{alertmanagerFull, Warning, 0, 0},
 	{notificationsOff, Warning, 0, 0},
 	{limitUnusable, Warning, 0, 0},
