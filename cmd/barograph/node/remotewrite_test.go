@@ -132,6 +132,23 @@ func TestRemoteWriteFollowsReloads(t *testing.T) {
 	require.NotContains(t, metrics, `destination="central"`, "the sender has dropped it")
 }
 
+func TestBacklogOfARemovedEntryIsAProblem(t *testing.T) {
+	t.Parallel()
+	const withoutEntry = "barograph: {" + quiet + "}"
+	s := newSink(t)
+	r := start(t, testConfig(t, s.config("")))
+	r.awaitDestination("central", "sending")
+
+	r.reloadWith(withoutEntry)
+	r.storeSample("meanwhile")
+	r.reloadWith(withoutEntry) // The sender asks for writes at once, instead of in half a minute.
+	require.Contains(t, r.problem("remote-write-removed").Text, "The entry for central has gone")
+
+	r.reloadWith(s.config(""))
+	eventually(t, func() bool { return s.has("meanwhile") })
+	r.problem("")
+}
+
 // Entries that can't be used are problems, and disturb neither the start, nor a reload, nor the other entries.
 func TestRemoteWriteLeavesOutUnusableEntries(t *testing.T) {
 	t.Parallel()

@@ -22,6 +22,7 @@ const (
 	remoteWriteUnconfirmed = "remote-write-unconfirmed"
 	remoteWriteUnusable    = "remote-write-unusable"
 	remoteWriteOff         = "remote-write-off"
+	remoteWriteRemoved     = "remote-write-removed"
 )
 
 const (
@@ -90,7 +91,19 @@ func (l *list) remoteWrite() {
 	for _, loss := range l.RemoteWrite.Losses {
 		l.lostBacklog(loss)
 	}
+	for _, backlog := range l.RemoteWrite.Unlisted {
+		l.unlistedBacklog(backlog)
+	}
 	l.unusableDestinations()
+}
+
+func (l *list) unlistedBacklog(backlog sender.Unlisted) {
+	l.add(Problem{
+		ID: remoteWriteRemoved, about: backlog.Destination,
+		Text: fmt.Sprintf("The entry for %s has gone from remote_write. Its backlog, the samples since %s, will be discarded at %s.",
+			cmp.Or(backlog.Destination, "a former destination"), timeText(backlog.Since), timeText(backlog.Discard)),
+		Mend: "If that is a mistake, bring the entry back before then, and reload the configuration. Otherwise there is nothing to do.",
+	})
 }
 
 func (l *list) lostBacklog(loss sender.Loss) {

@@ -44,10 +44,12 @@ type badDay struct {
 	reported []Loss
 	// skipped has the times of each series that lie behind a sample from the future.
 	skipped map[string][]series.Span
+	// moved has the former URLs whose backlogs have been reported.
+	moved map[string]bool
 }
 
 func (d *badDay) run() {
-	d.skipped = map[string][]series.Span{}
+	d.skipped, d.moved = map[string][]series.Span{}, map[string]bool{}
 	d.retention = 20 * time.Minute
 	d.startAll(d.config)
 	time.Sleep(time.Minute) // Samples from before the start of a destination are not due.
@@ -90,8 +92,15 @@ func (d *badDay) work(total time.Duration) {
 }
 
 func (d *badDay) noteLosses() {
+	// The backlog of a former URL goes on growing, but that excuses no sample which the new URL should get.
+	for _, u := range d.nodes[0].sender.Unlisted() {
+		if !d.moved[u.Destination] {
+			d.moved[u.Destination] = true
+			d.reported = append(d.reported, Loss{Span: series.Span{Mint: u.Since.UnixMilli(), Maxt: now()}})
+		}
+	}
 	for _, l := range d.nodes[0].sender.Losses() {
-		if l.Cause != Untracked && !slices.Contains(d.reported, l) { // No writer is that far behind.
+		if l.Cause != Untracked && !d.moved[l.Destination] && !slices.Contains(d.reported, l) { // No writer is that far behind.
 			d.reported = append(d.reported, l)
 		}
 	}

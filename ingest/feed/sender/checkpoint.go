@@ -64,6 +64,8 @@ type queue struct {
 	CaughtUp int64 `json:"caught_up"`
 	// Expired is the time before which due times have been reported as lost, although they are within the retention.
 	Expired int64 `json:"expired,omitempty"`
+	// Discard is when the queue is removed. It is zero while a node lists the destination.
+	Discard int64 `json:"discard,omitempty"`
 }
 
 func checkpointOf(cursor feed.Checkpointed) (c checkpoint) {

@@ -62,8 +62,8 @@
 // # Configuration
 //
 // Nodes publish their destinations by gossip, and the leader gives tasks only to those that can use a destination. It keeps the
-// backlog as long as any live node lists the destination, usable or not.
+// backlog as long as any live node lists the destination, usable or not, and for a day after that.
 //
-// Sender.Run may be called once, and Sender.Set not concurrently with itself. All other methods may be called concurrently.
+// Sender.Run may be called once, and Sender.Set and TurnOff one at a time. All other methods may be called concurrently.
 // Locks are taken in the order memory.turn, partition.turn, inbox.mu.
 package sender

@@ -12,7 +12,6 @@ import (
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/storage/excerpt"
-	"github.com/barograph-db/barograph/storage/series"
 )
 
 const (
@@ -21,8 +20,6 @@ const (
 	maxInterval = 30 * time.Second
 	// commitTimeout bounds the commit of a cursor.
 	commitTimeout = 15 * time.Second
-	// unlistedTimeout is how long a cluster keeps a queue that no live node lists. Gossip may be late after a restart.
-	unlistedTimeout = 30 * time.Second
 	// avoidTimeout is how long a node gets no tasks after it has failed, if other nodes are left.
 	avoidTimeout = 5 * time.Minute
 )
@@ -183,34 +180,6 @@ func (l *leader) learn(ctx context.Context, r *report) {
 		l.saved.Queues[key] = l.expire(key, q.with(due), now)
 	}
 	l.addQueues(ctx, now)
-}
-
-// dropQueues removes the queues that no node lists.
-func (l *leader) dropQueues(r *report) {
-	for key, lane := range l.lanes {
-		if len(l.listed[key]) > 0 {
-			lane.listedAt, lane.used = time.Now(), true
-		}
-		unlisted := len(l.listed[key]) == 0 && (l.alone() || time.Since(lane.listedAt) >= unlistedTimeout)
-		if unlisted {
-			if lane.cancel != nil {
-				lane.cancel()
-			}
-			q := l.saved.Queues[key]
-			if !lane.used && r != nil { // It has gone at a restart, so the last writes before that were meant for it.
-				_, due := l.saved.learn(r.Changed, r.at)
-				q = q.with(due)
-			}
-			if len(q.Backlog) > 0 {
-				l.lose(q, Removed, series.Span{Mint: q.Backlog[0].Mint, Maxt: l.now()})
-			} else {
-				l.opts.Logger.Info("Stopping remote write to a destination; later writes are not sent", "destination", q.Name,
-					"until", time.UnixMilli(l.saved.At).UTC())
-			}
-			delete(l.lanes, key)
-			delete(l.saved.Queues, key)
-		}
-	}
 }
 
 // addQueues adds the queues of new destinations.

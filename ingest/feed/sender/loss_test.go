@@ -126,12 +126,16 @@ func TestWriterWhoseClockIsAheadLosesNothing(t *testing.T) {
 func TestDroppedBacklogIsReported(t *testing.T) {
 	const unnamed = `[{url: "http://receiver/old"}]`
 	for cause, drop := range map[Cause]func(w *world){
-		Removed: func(w *world) { w.nodes[0].sender.Set(entries(w.t, `[{url: "http://receiver/new"}]`)) },
+		Removed: func(w *world) {
+			w.nodes[0].sender.Set(nil)
+			time.Sleep(discardDelay + maxInterval)
+		},
 		Expired: func(w *world) { w.keptFrom.Store(now() + 1) },
 	} {
 		t.Run(string(cause), func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				w := newWorld(t, 1)
+				w.retention = 2 * discardDelay
 				w.startAll(unnamed)
 				time.Sleep(time.Minute)
 				w.respond(unavailable)
@@ -146,6 +150,7 @@ func TestDroppedBacklogIsReported(t *testing.T) {
 				require.True(t, losses[0].Contains(backlog), losses[0])
 				require.Equal(t, backlog.Mint, losses[0].Mint)
 
+				w.nodes[0].sender.TurnOff()
 				time.Sleep(time.Hour + time.Minute)
 				require.Empty(t, w.nodes[0].sender.Losses())
 				require.Empty(t, w.state.Cursor().Checkpoint)
@@ -161,10 +166,49 @@ func TestStartWithoutTheDestinationReportsItsLastWrites(t *testing.T) {
 		w.scrapeWithLag(2 * time.Second)
 		n.shutDown()
 		n.start("[]")
-		time.Sleep(time.Second)
+		time.Sleep(discardDelay + time.Minute)
 		require.NotEmpty(t, w.missing(nil))
 		require.Empty(t, w.missing(n.sender.Losses()))
 	})
+}
+
+func TestBacklogWaitsForItsDestination(t *testing.T) {
+	for _, nodes := range []int{1, 3} {
+		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				w := newWorld(t, nodes)
+				w.retention = 2 * discardDelay
+				restartAll := func(config string) {
+					for _, n := range w.nodes {
+						n.restart(config)
+					}
+				}
+				w.startAll(oneDestination)
+				time.Sleep(time.Minute)
+				w.respond(unavailable)
+				oldest := time.UnixMilli(now() + 10_000)
+				w.scrape(3, 10*time.Second, time.Minute)
+
+				restartAll("[]")
+				due := time.Now().Add(discardDelay)
+				w.scrape(3, time.Minute, 3*time.Minute)
+				restartAll("[]") // The wait does not begin again.
+				time.Sleep(time.Until(due) - time.Minute)
+				unlisted := w.nodes[nodes-1].sender.Unlisted()
+				require.Len(t, unlisted, 1)
+				require.Equal(t, "central", unlisted[0].Destination)
+				require.LessOrEqual(t, unlisted[0].Since, oldest)
+				require.WithinRange(t, unlisted[0].Discard, due.Add(-time.Second), due.Add(2*unlistedTimeout+time.Second))
+
+				w.respond(nil)
+				restartAll(oneDestination)
+				time.Sleep(time.Hour)
+				w.requireAll()
+				require.Empty(t, w.nodes[0].sender.Unlisted())
+				require.Empty(t, w.nodes[0].sender.Losses())
+			})
+		})
+	}
 }
 
 func TestUntrackedWritesAreReported(t *testing.T) {

@@ -32,6 +32,7 @@ type Settings struct {
 type Overview struct {
 	Destinations []Status
 	Losses       []Loss
+	Unlisted     []Unlisted
 	// Unconfirmed is set if remote_write has entries that take no effect until barograph.remote_write.enabled is true.
 	Unconfirmed bool
 }
@@ -125,7 +126,11 @@ func (m *Manager) applyLocked(entries []Entry) {
 		held.Destinations = append(held.Destinations, d)
 	}
 	m.held.Store(held)
-	if m.sender != nil {
+	switch {
+	case m.sender == nil:
+	case !enabled && m.settings.Enabled != nil:
+		m.sender.TurnOff()
+	default:
 		m.sender.Set(nil)
 	}
 	if held.Unconfirmed {
@@ -142,7 +147,7 @@ func (m *Manager) Overview() (o Overview) {
 		o.Destinations = m.sender.Status()
 	}
 	if m.sender != nil {
-		o.Losses = m.sender.Losses()
+		o.Losses, o.Unlisted = m.sender.Losses(), m.sender.Unlisted()
 	}
 	return o
 }

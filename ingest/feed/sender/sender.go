@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/peers"
@@ -27,6 +28,7 @@ type Sender struct {
 	opts    Options
 	metrics *metrics
 	wake    chan struct{} // The entries have changed.
+	off     atomic.Bool   // The operator has turned sending off.
 
 	mu struct {
 		sync.Mutex
@@ -56,8 +58,20 @@ func New(opts Options) *Sender {
 	return s
 }
 
-// Set replaces the entries. A destination that no node lists any more loses its backlog. Nothing happens before the first call.
+// Set replaces the entries. A destination that no node lists for a day loses its backlog. Nothing happens before the first call of
+// Set or TurnOff.
 func (s *Sender) Set(entries []Entry) {
+	s.off.Store(false)
+	s.setEntries(entries)
+}
+
+// TurnOff is like Set without entries, but backlogs are discarded at once.
+func (s *Sender) TurnOff() {
+	s.off.Store(true)
+	s.setEntries(nil)
+}
+
+func (s *Sender) setEntries(entries []Entry) {
 	old := s.destinations()
 	var all []*destination
 	for _, e := range identify(entries, s.checkpoint().Queues) {

@@ -306,7 +306,7 @@ func TestReloads(t *testing.T) {
 		w.requireAll()
 		w.requireNoRepeats()
 
-		n.sender.Set(nil)
+		n.sender.TurnOff()
 		w.write("between", now())
 		time.Sleep(time.Second)
 		require.Empty(t, w.state.Cursor().Checkpoint)
