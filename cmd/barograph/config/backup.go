@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -16,7 +17,6 @@ import (
 
 const (
 	defaultBackupInterval                = Duration(5 * time.Minute)
-	defaultBackupRetention               = Duration(30 * 24 * time.Hour)
 	minBackupInterval, maxBackupInterval = Duration(time.Second), Duration(24 * time.Hour)
 )
 
@@ -26,8 +26,8 @@ type Backup struct {
 	URL string `yaml:"url"`
 	// Every is the time between two backups; default 5m.
 	Every Duration `yaml:"every"`
-	// Keep is how far back a restore can go; default 30d.
-	Keep Duration `yaml:"keep"`
+	// Keep is how far back a restore can go. Zero leaves the value in force, which is 30d at first.
+	Keep Duration `yaml:"keep,omitempty"`
 
 	Endpoint             string            `yaml:"endpoint,omitempty"`
 	Region               string            `yaml:"region,omitempty"`
@@ -56,8 +56,10 @@ func (f *File) Backup() *Backup {
 // Interval returns the time between two backups.
 func (b *Backup) Interval() time.Duration { return time.Duration(b.Every) }
 
-// Retention returns how far back a restore can go.
-func (b *Backup) Retention() time.Duration { return time.Duration(b.Keep) }
+// Retention returns Keep, or its initial value if it is left out.
+//
+// Deprecated: The cluster may have another value in force. Use Keep.
+func (b *Backup) Retention() time.Duration { return cmp.Or(time.Duration(b.Keep), 30*24*time.Hour) }
 
 // Bucket returns where backups go. What the file leaves unset comes from the AWS_* variables that getenv returns.
 func (b *Backup) Bucket(getenv func(string) string) bucket.Config { return b.bucket().WithEnv(getenv) }
@@ -94,7 +96,6 @@ func (f *File) readBackup() error {
 		return nil
 	}
 	setDefault(&b.Every, defaultBackupInterval)
-	setDefault(&b.Keep, defaultBackupRetention)
 	for _, file := range b.files() {
 		if *file.path != "" && !filepath.IsAbs(*file.path) {
 			*file.path = filepath.Join(f.own.dir, *file.path)

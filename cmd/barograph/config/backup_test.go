@@ -44,6 +44,7 @@ func TestBackup(t *testing.T) {
 
 	f := parse("barograph: {backup: {url: 'file:///mnt/backup'}}")
 	require.Equal(t, 5*time.Minute, f.Backup().Interval())
+	require.Zero(t, f.Backup().Keep)
 	require.Equal(t, 30*24*time.Hour, f.Backup().Retention())
 	require.Empty(t, f.checkBackup())
 	require.Empty(t, RestartRequired(none, f))

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"os"
+	"time"
 
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
@@ -24,7 +25,7 @@ func (s *stack) openBackup(*scope) error {
 		return nil
 	}
 	opts := backup.Options{
-		Now: s.clock.Now, Clock: s.clock,
+		Now: s.clock.Now, Clock: s.clock, Board: s.settings,
 		Peers: s.peers, State: s.states.backup, ClusterID: s.clusterID, Name: s.cfg.Name, Region: s.cfg.Cluster.Region,
 		Followed: func() []string { return site.Followed(s.states.standby.Cursor()) },
 		Drill:    func() bool { return s.states.standby.Cursor().Site.Drill },
@@ -37,6 +38,7 @@ func (s *stack) openBackup(*scope) error {
 	}
 	s.backup = backup.New(opts)
 	s.monitor.WatchBackups(s.backup.LastError)
+	s.monitor.WatchBackupVotes(s.backup.Votes)
 	s.watchDuties(func(f *config.File) { s.backup.Set(s.backupSettings(f)) })
 	return nil
 }
@@ -46,7 +48,7 @@ func (n *Node) backupSettings(f *config.File) *backup.Settings {
 	if c == nil || n.isSecondary() {
 		return nil
 	}
-	settings := &backup.Settings{Bucket: c.Bucket(os.Getenv), Interval: c.Interval(), Keep: c.Retention(), RegexLimits: f.DeletionLimits()}
+	settings := &backup.Settings{Bucket: c.Bucket(os.Getenv), Interval: c.Interval(), Keep: time.Duration(c.Keep), RegexLimits: f.DeletionLimits()}
 	settings.Bucket.FS = n.cfg.backupDisk
 	return settings
 }

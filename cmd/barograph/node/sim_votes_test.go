@@ -31,6 +31,8 @@ func TestOneNodeHasAnotherSetting(t *testing.T) {
 		"lower factor":       {3, 3, (*simulation).lowerFactorBesideADeadNode},
 		"hold time":          {3, 3, func(m *simulation) { m.wrongHoldTime(10 * time.Minute) }},
 		"omitted hold time":  {3, 3, func(m *simulation) { m.wrongHoldTime(0) }},
+		"backup":             {3, 3, func(m *simulation) { m.wrongBackup("backup: {url: /other, every: 7s, keep: 1h}") }},
+		"omitted backup":     {3, 3, func(m *simulation) { m.wrongBackup("") }},
 		"all other settings": {3, 3, (*simulation).wrongSettings},
 	})
 }

@@ -56,7 +56,7 @@ func (r *Replication) part() (p replicationPart) {
 	if r.opts.Source != nil {
 		p.Standbys = r.opts.Source.Standbys()
 	}
-	if r.opts.Backup != nil && peers.IsLeader(r.opts.Peers) {
+	if r.opts.Backup != nil {
 		p.BackupError = r.opts.Backup.LastError()
 	}
 	return p

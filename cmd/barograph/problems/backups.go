@@ -2,12 +2,16 @@ package problems
 
 import (
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/prometheus/common/model"
+
 	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/ingest/feed/backup"
 )
 
 // The conditions of backups. Both are listed as the problem backup-late. Their Text is the last error, if the node knows it.
@@ -23,6 +27,9 @@ const (
 	backupUnshared = "backup-not-shared"   // Count: nodes
 	backupLoss     = "backup-samples-lost" // Text: the time range
 )
+
+// backupKeepShortened is no condition, since every node knows about it.
+const backupKeepShortened = "backup-keep-shortened"
 
 // concernsBackups reports whether list.backups deals with a condition.
 func concernsBackups(id string) bool {
@@ -78,6 +85,7 @@ func lateBackup(now time.Time, c *nodeState) []cluster.HealthCondition {
 // backups adds each problem of the backups once, however many nodes have noticed it.
 func (l *list) backups() {
 	l.lateBackups()
+	l.shorterKeep()
 	added := map[string]bool{}
 	for i := range l.Status.Nodes {
 		n := &l.Status.Nodes[i]
@@ -100,8 +108,8 @@ func backupProblem(s Condition) (p Problem, ok bool) {
 		p.Text = "Earlier backups, or objects that they need, have vanished from the bucket or directory. No backup can be completed."
 		p.Mend, p.Command = "Mount the directory again, or bring the objects back. If they are gone for good, start over:", backUp+" --start-over"
 	case backupUnshared:
-		p.Text = fmt.Sprintf("The backups are not visible to %d of the nodes, so they may be on the local disk of the Raft leader.", s.Count)
-		p.Mend = "Give all nodes the same barograph.backup, and mount a directory on all of them. The log of the Raft leader names the nodes."
+		p.Text = fmt.Sprintf("The backups are not visible to %d of the nodes, so they may be on the local disk of the node that writes them.", s.Count)
+		p.Mend = "Give all nodes the same barograph.backup, and mount a directory on all of them. The log of the node that writes them, usually the Raft leader, names the others."
 	case backupLoss:
 		p.Text = fmt.Sprintf("Samples between %s have disappeared without a deletion. The backup keeps them until they pass the retention.", s.Text)
 		p.Mend, p.Command = "Restore them, or delete their series if they are not needed:", "barograph restore --config.file=FILE --cluster=ID --samples-only --url="+address
@@ -109,6 +117,27 @@ func backupProblem(s Condition) (p Problem, ok bool) {
 		return p, false
 	}
 	return p, true
+}
+
+// addBackupVotes adds the outcome of the vote on the backup.
+func (k *Known) addBackupVotes(votes backup.Votes) {
+	k.ShorterKeep = votes.Shortening
+	for _, setting := range slices.Sorted(maps.Keys(votes.Minorities)) {
+		k.Differences = append(k.Differences, Difference{Setting: setting, Nodes: votes.Minorities[setting], Voted: true})
+	}
+}
+
+func (l *list) shorterKeep() {
+	s := l.ShorterKeep
+	if s == nil {
+		return
+	}
+	l.add(Problem{
+		ID: backupKeepShortened,
+		Text: fmt.Sprintf("barograph.backup.keep was shortened from %s to %s. At %s, the backups from before %s will be deleted.",
+			model.Duration(s.From), model.Duration(s.To), timeText(s.Due), timeText(s.Due.Add(-s.To))),
+		Mend: fmt.Sprintf("If that is a mistake, set it to %s again before then, and reload the configuration.", model.Duration(s.From)),
+	})
 }
 
 // lateBackups adds one problem for late backups.
@@ -134,7 +163,7 @@ func (l *list) lateBackups() {
 			}
 		}
 	}
-	p := Problem{ID: backupLate, Mend: "Check the bucket or directory, the settings under barograph.backup, and that all shards can be read. The log of the Raft leader shows the errors."}
+	p := Problem{ID: backupLate, Mend: "Check the bucket or directory, the settings under barograph.backup, and that all shards can be read. The log of the node that writes the backups, usually the Raft leader, shows the errors."}
 	if l.Standalone {
 		p.Mend = "Check the bucket or directory, and the settings under barograph.backup. The node's log shows the errors."
 	}

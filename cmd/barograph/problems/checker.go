@@ -168,6 +168,9 @@ func (c *checker) known(now time.Time, own []cluster.HealthCondition) Known {
 		k.Shortfall = m.Horizon.Shortfall()
 		k.Differences = m.differences()
 	}
+	if votes := c.backupVotes.Load(); votes != nil && c.Phase() == Serving {
+		k.addBackupVotes((*votes)())
+	}
 	if m != nil && m.View() != nil { // In any phase, or a node that stops would resolve the alarm.
 		k.Lost = m.View().Lost()
 	}

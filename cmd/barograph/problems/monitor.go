@@ -11,6 +11,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/discover"
 	"github.com/barograph-db/barograph/cmd/barograph/internal/fitness"
 	"github.com/barograph-db/barograph/cmd/barograph/retention"
+	"github.com/barograph-db/barograph/ingest/feed/backup"
 	"github.com/barograph-db/barograph/ingest/feed/sender"
 	"github.com/barograph-db/barograph/ingest/push"
 	"github.com/barograph-db/barograph/ingest/scrape"
@@ -52,6 +53,7 @@ type Monitor struct {
 	rules         atomic.Pointer[ruleState]
 	missing       atomic.Pointer[func() string]
 	backupError   atomic.Pointer[func() string]
+	backupVotes   atomic.Pointer[func() backup.Votes]
 	engine        atomic.Pointer[querier.Engine]
 	lostParts     atomic.Pointer[func() []storage.LostPart]
 	formerCluster atomic.Pointer[string]
@@ -134,6 +136,9 @@ func (m *Monitor) WatchSnapshot(missing func() string) { m.missing.Store(&missin
 // WatchBackups lets the problem backup-late name its cause. The function returns the error of the last backup round, or ""
 // if it succeeded. It must not block.
 func (m *Monitor) WatchBackups(lastError func() string) { m.backupError.Store(&lastError) }
+
+// WatchBackupVotes adds the problems of the backup's settings. The function must not block.
+func (m *Monitor) WatchBackupVotes(votes func() backup.Votes) { m.backupVotes.Store(&votes) }
 
 // WatchQueryLog adds the problem of a query log that loses lines. The function returns the cause, or nil. It must not block.
 func (m *Monitor) WatchQueryLog(cause func() error) { m.queryLogError.Store(&cause) }

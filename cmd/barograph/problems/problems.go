@@ -10,6 +10,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/horizon"
 	"github.com/barograph-db/barograph/cluster/links"
 	"github.com/barograph-db/barograph/cmd/barograph/retention"
+	"github.com/barograph-db/barograph/ingest/feed/backup"
 	"github.com/barograph-db/barograph/ingest/feed/sender"
 	"github.com/barograph-db/barograph/querier/plan"
 	"github.com/barograph-db/barograph/storage"
@@ -84,6 +85,8 @@ type Known struct {
 	DifferingRuleFiles []string
 	// Differences are the settings that the nodes should share, but do not.
 	Differences []Difference
+	// ShorterKeep is a barograph.backup.keep that waits to take effect, or nil.
+	ShorterKeep *backup.Shortening
 	// RuleStateFull is set if rules leave out alerts for lack of room.
 	RuleStateFull bool
 	// Now is the current time, and Started the start of this node. If Now is zero, the lag of a standby is not checked.

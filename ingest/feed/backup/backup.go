@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// pollInterval is how often a node with a destination checks whether it leads, and whether there are new deletions.
+	// pollInterval is how often a node with a destination checks whether it is the writer, and whether there are new deletions.
 	pollInterval = time.Second
 	// retryInterval is the longest time after a failed or incomplete round before the next one.
 	retryInterval = 30 * time.Second
@@ -44,6 +44,9 @@ type Backup struct {
 		requests  []waiter
 		lastError error
 		stopped   bool
+		// decoded is the checkpoint in encoded.
+		encoded []byte
+		decoded checkpoint
 	}
 
 	// The remaining fields belong to Run.
@@ -55,6 +58,8 @@ type Backup struct {
 	// lastRound is when the last round began. A round is also due at retry, unless that is zero, and after a new deletion.
 	lastRound, retry time.Time
 	deleted          uint64
+	// keep had won the vote when the last round began. A round is due after a change, so that a shorter one begins to wait.
+	keep time.Duration
 	// nextStep is the earliest time for more work in the background. idle is set if there is none until the next round.
 	nextStep time.Time
 	idle     bool
@@ -93,7 +98,7 @@ func New(opts Options) *Backup {
 	b.metrics = newMetrics(opts.Registerer, b.status)
 	b.pruner = pruner{logger: opts.Logger, metrics: b.metrics}
 	opts.Peers.Handle(rpc.Method{Name: taskMethod, MaxMessage: maxMessageBytes}, peers.ServeJSON(b.work))
-	opts.Peers.Handle(rpc.Method{Name: requestMethod}, peers.ServeJSON(b.request))
+	opts.Peers.Handle(rpc.Method{Name: requestMethod}, peers.ServeJSON(b.serveRequest))
 	return b
 }
 
@@ -114,6 +119,7 @@ func (b *Backup) Set(s *Settings) {
 		}
 	}
 	b.destination.Store(d)
+	b.publish(s)
 	if old != nil && (d == nil || d.retired != old.retired) {
 		if old.retire(); old.err == nil {
 			old.bucket.Close()
@@ -143,24 +149,25 @@ func (b *Backup) now() int64 { return b.opts.Now().UnixMilli() }
 
 func (b *Backup) lastDeletion() uint64 { return b.opts.Changes.Deletions.Last() }
 
-// Run writes backups whenever this node is the leader, until ctx ends.
+// Run writes backups whenever this node is the writer, until ctx ends.
 func (b *Backup) Run(ctx context.Context) error {
-	var current *destination // nil unless this node leads
+	var current *destination // nil unless this node is the writer
 	for ctx.Err() == nil {
 		d := b.destination.Load()
+		e := b.election()
 		var wait <-chan time.Time
-		if d == nil || !peers.IsLeader(b.opts.Peers) {
+		if d == nil || !b.isWriter(e) {
 			current = nil
-			b.resign(errNotLeader)
+			b.resign(errNotWriter)
 			if d != nil {
 				wait = time.After(pollInterval)
 			}
 		} else {
 			if current == nil || current.retired != d.retired {
-				b.takeOver(d, current != nil)
+				b.takeOver(d, e, current != nil)
 			}
 			current = d
-			wait = time.After(b.lead(ctx, d))
+			wait = time.After(b.lead(ctx, d, e))
 		}
 		select {
 		case <-wait:
@@ -192,10 +199,11 @@ func (b *Backup) endSession() {
 	b.session = nil
 }
 
-// takeOver continues the schedule of the previous leader. A round is due at once if work is left, or the destination is new.
-func (b *Backup) takeOver(d *destination, moved bool) {
+// takeOver continues the schedule of the previous writer. A round is due at once if work is left, or the destination is new.
+func (b *Backup) takeOver(d *destination, e election, moved bool) {
 	b.endSession()
 	c := b.opts.State.Cursor()
+	b.keep = cmp.Or(e.recorded.wanted(), e.keep)
 	b.lastRound = time.Now().Add(-min(max(b.opts.Now().Sub(time.UnixMilli(c.At)), 0), d.Interval))
 	if b.retry, b.deleted = (time.Time{}), b.lastDeletion(); moved || len(uncopied(c.Cursor)) > 0 {
 		b.retry = time.Now()
@@ -203,12 +211,14 @@ func (b *Backup) takeOver(d *destination, moved bool) {
 }
 
 // lead does what is due, and returns how long to wait before the next call.
-func (b *Backup) lead(ctx context.Context, d *destination) time.Duration {
+func (b *Backup) lead(ctx context.Context, d *destination, e election) time.Duration {
 	due := b.lastRound.Add(d.Interval)
 	if !b.retry.IsZero() && b.retry.Before(due) {
 		due = b.retry
 	}
-	if requests := b.takeRequests(); len(requests) > 0 || !time.Now().Before(due) || b.lastDeletion() != b.deleted {
+	hasNews := b.lastDeletion() != b.deleted || e.keep != b.keep
+	if requests := b.takeRequests(); len(requests) > 0 || !time.Now().Before(due) || hasNews {
+		b.keep = e.keep
 		answer(requests, b.runRound(ctx, d, combined(requests)))
 		return 0
 	}
@@ -245,7 +255,7 @@ func (b *Backup) runRound(ctx context.Context, d *destination, request *Request)
 	}
 	s := b.session
 	if s != nil {
-		b.pruner.start(ctx, s, d.Keep)
+		b.pruner.start(ctx, s)
 	}
 	result := "incomplete"
 	switch written := errors.Is(err, errIncomplete); {
@@ -283,12 +293,12 @@ func (b *Backup) tryRound(ctx context.Context, d *destination, request *Request)
 			}
 		}
 		if b.session != nil {
-			err = b.session.round(ctx, d.Settings, request)
+			err = b.session.round(ctx, d.Interval, request)
 		}
 		if !errors.Is(err, errDeposed) && (!archive.IsLost(err) || errors.Is(err, errIncomplete)) {
 			break
 		}
-		if b.endSession(); ctx.Err() != nil || !peers.IsLeader(b.opts.Peers) {
+		if b.endSession(); ctx.Err() != nil || !b.isWriter(b.election()) {
 			break
 		}
 	}

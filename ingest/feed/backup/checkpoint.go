@@ -37,6 +37,10 @@ type checkpoint struct {
 	Unshared int            `json:"unshared,omitempty"`
 	// Partial is set if the manifest records samples that the cluster had lost before.
 	Partial bool `json:"partial,omitempty"`
+
+	// Settings is the digest that has won the vote. Release 0.7.0 drops it, and Keep too.
+	Settings uint64     `json:"settings,omitempty,string"`
+	Keep     keepRecord `json:"keep,omitzero"`
 }
 
 // checkpointOf returns the checkpoint of a cursor. It is zero if there is none.

@@ -1,7 +1,7 @@
-// Package backup continuously copies a cluster to a bucket. The Raft leader decides what is copied, the nodes read and upload
-// their own shards, and the leader writes the manifest. Package archive has the format, and package restore reads it.
+// Package backup continuously copies a cluster to a bucket. One node, the writer, decides what is copied, the nodes read and
+// upload their own shards, and the writer adds the manifest. Package archive has the format, and package restore reads it.
 //
-//	leader                                                       any node
+//	writer                                                       any node
 //	what has changed since the cursor? (standby/source)
 //	  │ feed.Cursor: these times enter the backlog
 //	  ├── task: a time range and some partitions ──────────────► read, upload bundles
@@ -9,9 +9,14 @@
 //	  ├─► lists of the days that changed, the catalog, the manifest
 //	  └─► Raft: the cursor, and the name of the manifest
 //
-// The storage is the queue, as it is for a standby. A new leader reads the manifest that Raft names, and continues from the
-// cursor. The leader also commits the key of a manifest before it writes it, so a deposed leader writes none, and a manifest
+// The storage is the queue, as it is for a standby. A new writer reads the manifest that Raft names, and continues from the
+// cursor. The writer also commits the key of a manifest before it writes it, so a deposed writer writes none, and a manifest
 // that Raft does not name is known to be another cluster's.
+//
+// # The writer
+//
+// The nodes that have a backup vote on its settings (see package vote). The Raft leader is the writer, unless it has none or has lost
+// the vote, and another living node has not. The checkpoint records the winning values. A shorter Keep waits for a day.
 //
 // # One history
 //
@@ -57,12 +62,12 @@
 //
 // The cluster may also lose samples before they are copied. Each manifest records the losses of which its queries warn.
 //
-// The bucket can lose objects too. The leader lists them in the first round of a session, in requested rounds, and hourly, and
+// The bucket can lose objects too. The writer lists them in the first round of a session, in requested rounds, and hourly, and
 // replaces the segments that lack some. If the cluster lacks those samples as well, rounds are incomplete.
 //
 // # Shared directories
 //
-// A node uploads only if it can read the leader's last manifest. Otherwise it has another configuration, or a directory that
+// A node uploads only if it can read the writer's last manifest. Otherwise it has another configuration, or a directory that
 // is not shared, and the remaining nodes do its work. The checkpoint counts such nodes.
 //
 // Backup.Run may be called once. All other methods may be called concurrently.

@@ -14,7 +14,7 @@ type status struct {
 	checkpoint
 	// age counts from the first attempt before the first complete backup.
 	age, interval, backlog time.Duration
-	// vanished is only known to the leader.
+	// vanished is only known to the writer.
 	vanished bool
 }
 
@@ -62,18 +62,18 @@ func newMetrics(reg prometheus.Registerer, status func() (status, bool)) *metric
 		backlog:    gauge("backlog_seconds", "Length of the time ranges with changes that the last backup did not copy."),
 		partial:    gauge("partial", "1 if the last backup records samples that the cluster had lost before they were backed up."),
 		forked:     gauge("forked", "1 if another cluster with the same ID has written backups too, and the fork has not been resolved."),
-		vanished:   gauge("vanished", "1 if this node, as the leader, cannot complete a backup because earlier ones have vanished from the bucket."),
-		unshared:   gauge("unshared_nodes", "Nodes that do not see the leader's backup in their bucket or directory."),
+		vanished:   gauge("vanished", "1 if this node, as the writer, cannot complete a backup because earlier ones have vanished from the bucket."),
+		unshared:   gauge("unshared_nodes", "Nodes that do not see the writer's backup in their bucket or directory."),
 		lossStart:  gauge("loss_start_timestamp_seconds", "Unix time from which the cluster may lack samples that its backup has; 0 if it lacks none."),
 		lossEnd:    gauge("loss_end_timestamp_seconds", "Unix time up to which the cluster may lack samples that its backup has; 0 if it lacks none."),
 		rounds: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: prefix + "rounds_total", Help: "Backup rounds that this node has run as the leader, by result.",
+			Name: prefix + "rounds_total", Help: "Backup rounds that this node has run as the writer, by result.",
 		}, []string{"result"}),
 		read:          counter("read_samples_total", "Samples that this node has read to upload them, or to compare them with the backup."),
 		uploaded:      counter("uploaded_bytes_total", "Bytes that this node has written to the bucket."),
-		failedTasks:   counter("reassigned_tasks_total", "Uploads that failed on another node, and that this node has reassigned as the leader."),
-		shortfalls:    counter("shortfalls_total", "Comparisons in which this node, as the leader, found that the cluster lacks samples that the backup has."),
-		missing:       counter("missing_objects_total", "Data objects of the newest backup that this node, as the leader, did not find in the bucket."),
+		failedTasks:   counter("reassigned_tasks_total", "Uploads that failed on another node, and that this node has reassigned as the writer."),
+		shortfalls:    counter("shortfalls_total", "Comparisons in which this node, as the writer, found that the cluster lacks samples that the backup has."),
+		missing:       counter("missing_objects_total", "Data objects of the newest backup that this node, as the writer, did not find in the bucket."),
 		pruned:        counter("pruned_objects_total", "Manifests and other objects that this node has deleted from the bucket."),
 		pruneFailures: counter("prune_failures_total", "Failed attempts to delete old backups."),
 	}

@@ -8,6 +8,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/barograph-db/barograph/cluster/peers"
+	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/cluster/vote"
 	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/ingest/feed/backup/bucket"
@@ -30,6 +32,8 @@ func NewState() *State {
 // Options of a Backup. All but the last five are required.
 type Options struct {
 	Peers peers.Peers
+	// Board exchanges the settings of the nodes; nil makes one of its own.
+	Board *vote.Board
 	// State has the cursor. It must be registered as StateName.
 	State *State
 	// ClusterID returns the ID under which the cluster writes. Name and Region describe the cluster to its operators.
@@ -64,6 +68,9 @@ type Options struct {
 
 // EnsureDefaults replaces zero values.
 func (o *Options) EnsureDefaults() {
+	if o.Board == nil {
+		o.Board = vote.NewBoard(o.Peers, func(placement.NodeID) bool { return true })
+	}
 	if o.Now == nil {
 		o.Now = time.Now
 	}
@@ -81,7 +88,7 @@ func (o *Options) EnsureDefaults() {
 // Settings say where and how often backups are written. They may change while a Backup runs.
 type Settings struct {
 	Bucket bucket.Config
-	// Interval is the time between rounds, and Keep how far back a restore can go.
+	// Interval is the time between rounds, and Keep how far back a restore can go. A Keep of zero leaves the value in force.
 	Interval, Keep time.Duration
 	// RegexLimits are those of queries. They apply to the matchers of each deletion.
 	RegexLimits series.RegexLimits

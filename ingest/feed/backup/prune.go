@@ -26,13 +26,13 @@ type pruner struct {
 }
 
 // start begins to prune if that is due. It does not need a successful round, since the bucket may be full.
-func (p *pruner) start(ctx context.Context, s *session, keep time.Duration) {
+func (p *pruner) start(ctx context.Context, s *session) {
 	now, settled := s.reached(s.now())
 	if !settled || s.checkpoint.Forked || !p.since.IsZero() && time.Since(p.since) < pruneInterval || !p.busy.CompareAndSwap(false, true) {
 		return
 	}
 	p.since = time.Now()
-	a, policy := s.archive, archive.Policy{Now: now, Keep: keep, Spare: s.contents.keys()}
+	a, policy := s.archive, archive.Policy{Now: now, Keep: s.keep(), Spare: s.contents.keys()}
 	policy.Spare[s.last.Catalog.Key] = true
 	for _, d := range s.catalog.Deletions {
 		policy.Deletions = append(policy.Deletions, d.At)

@@ -12,14 +12,14 @@ import (
 )
 
 const (
-	// requestMethod has the leader run a round, and returns its Summary in JSON.
+	// requestMethod has the writer run a round, and returns its Summary in JSON.
 	requestMethod = "backup.now"
 	// maxRequests is how many requests may wait for a round.
 	maxRequests = 64
 )
 
 var (
-	errNotLeader = errors.New("this node no longer leads the cluster")
+	errNotWriter = errors.New("another node has taken over the backup")
 	errNoLeader  = errors.New("the cluster has no leader")
 	errStopping  = errors.New("the node is stopping")
 	errMoved     = errors.New("barograph.backup has changed in the meantime")
@@ -93,23 +93,37 @@ type reply struct {
 	err     error
 }
 
-// Now has the leader run a round that begins after the call, and returns when it has ended. If the error is not
+// Now has the writer run a round that begins after the call, and returns when it has ended. If the error is not
 // ErrNotConfigured, trying again may help.
-func (b *Backup) Now(ctx context.Context, r Request) (s Summary, err error) {
+func (b *Backup) Now(ctx context.Context, r Request) (Summary, error) {
+	if b.destination.Load() == nil {
+		return Summary{}, ErrNotConfigured
+	}
+	return b.askWriter(ctx, r)
+}
+
+// serveRequest answers another node. Those of release 0.7.0 ask the Raft leader, even if that is not the writer.
+func (b *Backup) serveRequest(ctx context.Context, r Request) (Summary, error) {
+	if peers.IsLeader(b.opts.Peers) {
+		return b.askWriter(ctx, r)
+	}
+	return b.request(ctx, r)
+}
+
+func (b *Backup) askWriter(ctx context.Context, r Request) (s Summary, err error) {
 	p := b.opts.Peers
 	leader, ok := p.Leader()
+	writer := b.election().writer(leader)
 	switch {
-	case b.destination.Load() == nil:
-		return s, ErrNotConfigured
 	case !p.AllSupport(protocol.Backups):
 		return s, errOlderNodes
 	case !ok:
 		return s, errNoLeader
-	case leader == p.Self():
+	case writer == p.Self():
 		return b.request(ctx, r)
 	}
-	if err := peers.CallJSON(ctx, p, leader, requestMethod, r, &s); err != nil {
-		return s, fmt.Errorf("the leader, %s: %w", peers.Name(p, leader), err)
+	if err := peers.CallJSON(ctx, p, writer, requestMethod, r, &s); err != nil {
+		return s, fmt.Errorf("node %s: %w", peers.Name(p, writer), err)
 	}
 	return s, nil
 }

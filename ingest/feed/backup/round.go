@@ -49,14 +49,15 @@ func (s *session) calendar() calendar {
 
 // round copies what has changed, and writes a manifest. Without an error, it may still have left older times for the next round.
 // request is nil unless an operator waits for it.
-func (s *session) round(ctx context.Context, settings Settings, request *Request) error {
+func (s *session) round(ctx context.Context, interval time.Duration, request *Request) error {
+	s.recordVotes(s.election())
 	s.uploaded, s.warned = 0, false
 	lacked := s.opts.Store.Losses() // What is filled in during this round is copied only by the next.
 	postponed, err := s.begin(ctx, request)
 	if err != nil {
 		return err
 	}
-	problem, err := s.copyChanges(ctx, settings.Interval)
+	problem, err := s.copyChanges(ctx, interval)
 	for end := time.Now().Add(doubtBudget); request != nil && err == nil && len(uncopied(s.cursor)) == 0 && time.Now().Before(end); {
 		j, ok := s.contents.nextDoubt(s.todo, s.calendar(), false)
 		if !ok {
@@ -84,7 +85,7 @@ func (s *session) round(ctx context.Context, settings Settings, request *Request
 		c = new(*s.catalog)
 	}
 	c.Deletions, m.Deleted = s.deletions()
-	c.Deletions = s.contents.deletions(s.catalog.Deletions, c.Deletions, s.calendar().reached-settings.Keep.Milliseconds())
+	c.Deletions = s.contents.deletions(s.catalog.Deletions, c.Deletions, s.calendar().reached-s.keep().Milliseconds())
 	if m.Complete = problem == nil && len(m.Missing) == 0; m.Complete {
 		m.CompleteAt = s.cursor.At
 	}

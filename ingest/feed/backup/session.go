@@ -24,7 +24,7 @@ import (
 var (
 	errOlderNodes = errors.New("backups begin when all nodes run release 0.3.0 or later; some run an older one, or have not been seen since the start")
 	// errDeposed marks errors after which another node may be writing the backup.
-	errDeposed = errors.New("this node could not confirm that it leads the cluster")
+	errDeposed = errors.New("this node could not confirm that it writes the backup")
 	// errVanished marks errors that last until the bucket is repaired, or the operator starts over.
 	errVanished = errors.New("earlier backups have vanished")
 )
@@ -34,7 +34,7 @@ func vanishedError(cause string) error {
 	return fmt.Errorf("%w: %s; bring them back, or run barograph backup now --start-over to go on without them", errVanished, cause)
 }
 
-// session is the state of the leader. It lasts while no other node commits a cursor, and the destination stays the same.
+// session is the state of the writer. It lasts while no other node commits a cursor, and the destination stays the same.
 type session struct {
 	*Backup
 	archive  *archive.Archive
@@ -106,7 +106,7 @@ func (b *Backup) open(ctx context.Context, d *destination, startOver bool) (*ses
 		return nil, err
 	}
 	if origin == adopted || !intact {
-		return s, s.adopt(ctx, from, d.Keep)
+		return s, s.adopt(ctx, from)
 	}
 	s.checkpoint.Manifest = from.Key
 	return s, nil
@@ -115,18 +115,22 @@ func (b *Backup) open(ctx context.Context, d *destination, startOver bool) (*ses
 // start writes an empty manifest into a location without backups. Only this may create the cluster's directory.
 func (s *session) start(ctx context.Context, b bucket.Bucket) error {
 	defer func(existing *archive.Archive) { s.archive = existing }(s.archive)
-	s.archive, s.cursor, s.checkpoint = archive.New(b, s.archive.Cluster()), feed.Cursor{}, checkpoint{Began: s.now()}
+	s.archive, s.cursor, s.checkpoint = archive.New(b, s.archive.Cluster()), feed.Cursor{}, checkpoint{
+		Began: s.now(), Settings: s.checkpoint.Settings, Keep: s.checkpoint.Keep,
+	}
 	return s.commit(ctx, archive.Manifest{}, nil, false)
 }
 
 // adopt commits a cursor from which everything is compared with the contents that have been loaded.
-func (s *session) adopt(ctx context.Context, e archive.Entry, keep time.Duration) error {
+func (s *session) adopt(ctx context.Context, e archive.Entry) error {
 	s.opts.Logger.Warn("This cluster does not remember the newest backup, perhaps because it was rolled back; comparing all samples, "+
 		"and keeping those that it lacks", "url", s.location, "manifest", e.Key)
+	keep := max(s.keep(), s.election().keep)
 	last, oldest := s.lastDeletion(), min(s.last.Time, s.now())-keep.Milliseconds()
 	s.cursor, s.checkpoint = feed.Cursor{}, checkpoint{
 		Manifest: e.Key, Location: s.location, Began: s.now(), CompleteAt: s.last.CompleteAt, Reached: s.checkpoint.Reached,
 		Renumbering: s.contents.renumber(s.catalog.Deletions, s.opts.Changes.Deletions.All(), last, oldest),
+		Settings:    s.checkpoint.Settings, Keep: s.checkpoint.Keep,
 	}
 	return s.propose(ctx, s.cursor, s.checkpoint)
 }
@@ -228,7 +232,7 @@ func (s *session) commit(ctx context.Context, m archive.Manifest, c *catalog.Cat
 	return s.propose(ctx, s.cursor, *p)
 }
 
-// putManifest adds a manifest to the history. It commits the key first. So a deposed leader writes none, and the next leader
+// putManifest adds a manifest to the history. It commits the key first. So a deposed writer writes none, and the next writer
 // recognizes one whose cursor was never committed.
 func (s *session) putManifest(ctx context.Context, m *archive.Manifest, resolve bool) (archive.Entry, error) {
 	h, err := s.archive.Manifests(ctx)
@@ -273,7 +277,7 @@ func (s *session) loss() *archive.Range {
 	return s.contents.loss(s.now() - s.opts.Retention().Longest.Milliseconds())
 }
 
-// count counts an object that the leader has uploaded.
+// count counts an object that the writer has uploaded.
 func (s *session) count(bytes int64) {
 	s.uploaded += bytes
 	s.metrics.uploaded.Add(float64(bytes))

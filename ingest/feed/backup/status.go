@@ -13,7 +13,7 @@ type Status struct {
 	AgeSeconds   float64   `json:"ageSeconds"`
 	// BacklogSeconds is the length of the time ranges with changes that the last backup did not copy.
 	BacklogSeconds float64 `json:"backlogSeconds"`
-	// LastError is left to the caller, since only the leader's Backup.LastError is current.
+	// LastError is left to the caller, since only the writer's Backup.LastError is current.
 	LastError string `json:"lastError,omitempty"`
 }
 

@@ -42,10 +42,10 @@ type task struct {
 
 	// Manifest is the key of the last manifest, which the node must be able to read.
 	Manifest string `json:"manifest"`
-	// Time is the leader's, and Deleted the number of the last deletion.
+	// Time is the writer's, and Deleted the number of the last deletion.
 	Time    int64  `json:"time"`
 	Deleted uint64 `json:"deleted"`
-	// Reached is the time that decides what has expired: see calendar. It is 0 if the leader runs release 0.3.0.
+	// Reached is the time that decides what has expired: see calendar. It is 0 if the writer runs release 0.3.0.
 	Reached int64 `json:"reached,omitempty"`
 }
 
