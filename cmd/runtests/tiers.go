@@ -37,6 +37,7 @@ var ciTests = []choice{
 	{dir: nodeDir, tests: "TestSimulatedCopy|TestRestartWhileAWriterIsAway"},
 	{dir: nodeDir, tests: "TestTwoSites|TestActiveSites", args: "-sim.seed=3"},
 	{dir: nodeDir, tests: "TestReturningNodes", args: "-sim.seed=1"},
+	{dir: nodeDir, tests: "TestDamagedFiles"},
 
 	{dir: "storage", tests: "TestPowerLossAtEverySync|TestCrashAtEveryStep"},
 	{dir: "querier", tests: "TestNativeDifferential|TestSlicedDifferential|TestDownsampledProperties|TestInterruptedWithinSeries"},
