@@ -36,6 +36,8 @@ const (
 	StoreMissing
 	// UnknownLoss means that LossFile can't be read.
 	UnknownLoss
+	// SnapshotIncomplete means that the store is that of a snapshot whose node had lost samples: see DB.InheritLoss.
+	SnapshotIncomplete
 )
 
 // Synced reports whether samples may be gone that had been on disk.
@@ -58,6 +60,8 @@ func (l Loss) String() string {
 		return "the store was older than the rest of the data directory"
 	case StoreMissing:
 		return "the store was missing"
+	case SnapshotIncomplete:
+		return "the store came from a snapshot that lacked samples"
 	}
 	return "the record of the cause is corrupt"
 }
@@ -68,7 +72,13 @@ func (db *DB) Loss() Loss { return db.loss }
 // ForgetLoss records that the loss has been taken care of, so that the next Open does not report it.
 func (db *DB) ForgetLoss() error { return removeSideFile(db.opts.FS, db.path(LossFile)) }
 
-// RecordedLoss returns the loss in the LossFile of a data directory, which may be open. That is never a tail or a snapshot.
+// InheritLoss records that the snapshot from which the store comes had lost samples. It must directly follow Open.
+func (db *DB) InheritLoss() error {
+	db.loss = SnapshotIncomplete
+	return writeSideFile(db.opts.FS, db.path(LossFile), uint64(db.loss))
+}
+
+// RecordedLoss returns the loss in the LossFile of a data directory, which may be open. That is never a tail, or SnapshotRestored.
 func RecordedLoss(fs vfs.FS, dir string) Loss {
 	path := fs.PathJoin(dir, LossFile)
 	if _, err := fs.Stat(path); err != nil {
@@ -76,10 +86,10 @@ func RecordedLoss(fs vfs.FS, dir string) Loss {
 	}
 
 	number, err := readSideFile(fs, path)
-	if err != nil {
+	if err != nil || number > uint64(SnapshotIncomplete) {
 		return UnknownLoss
 	}
-	return Loss(min(number, uint64(UnknownLoss)))
+	return Loss(number)
 }
 
 // replayEvidence is what a replay has found out about the WAL.

@@ -33,6 +33,11 @@ func CoverageOfSnapshot(read coverage.Coverage) SnapshotCoverage {
 	}
 }
 
+// HasLoss reports whether the snapshot lacks samples that were lost, as opposed to dropped or not yet copied.
+func (c SnapshotCoverage) HasLoss() bool {
+	return !c.Cluster.Merge(c.Replica).Filter(func(m coverage.Missing) bool { return m.Cause == coverage.Lost }).Complete()
+}
+
 // Save adds the coverage to a snapshot directory.
 func (c SnapshotCoverage) Save(fs vfs.FS, dir string) error {
 	return durable.Replace(fs, fs.PathJoin(dir, CoverageFile), durable.EncodeChecked(coverageVersion, c))

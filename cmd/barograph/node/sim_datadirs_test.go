@@ -158,12 +158,26 @@ func (d *dataDirs) restoredSnapshot() {
 	d.startReady()
 	d.writeBatches()
 	d.addRuleGroup()
+	d.restoreOwnSnapshot(n)
+}
+
+func (d *dataDirs) restoredSnapshotWithLoss() {
+	d.standaloneNodeWithLoss()
+	d.startReady()
+	d.restoreOwnSnapshot(d.victim)
+	for _, name := range []string{storage.LossFile, "latest-loss"} { // A snapshot has neither.
+		require.NoError(d.t, d.victim.mem.Remove(d.pathOf(name)))
+	}
+}
+
+// restoreOwnSnapshot stops a standalone node, and puts a new snapshot in the place of its store and its rules.
+func (d *dataDirs) restoreOwnSnapshot(n *simNode) {
 	snapshot := d.snapshot(n)
 	d.stop(n)
 
 	d.restore(n, snapshot)
 	require.NoError(d.t, n.mem.RemoveAll(d.pathOf(standaloneDir)))
-	for _, name := range []string{"catalog", "snapshot.json"} {
+	for _, name := range []string{"catalog", "coverage", "snapshot.json"} {
 		require.NoError(d.t, n.mem.Rename(d.pathOf(path.Join("snapshots", snapshot, name)), d.pathOf(name)))
 	}
 }

@@ -102,7 +102,9 @@ var dataDirStates = map[string]dataDirState{
 		fileCase{pattern: "catalog", missing: damageOutcome{lacks: "rule group"}}.
 			whenCorrupt(damageOutcome{lacks: "rule group", log: "Could not read the catalog"}),
 		fileCase{pattern: "snapshot.json", change: changeDigitAfter(`"version":`)}.whenCorrupt(logsLine("Could not read the description")),
+		fileCase{pattern: "coverage", change: changeDigitAfter(`"version":`)}.whenCorrupt(lossIsReported),
 	}},
+	"snapshot after a loss": {nodes: 1, factor: 1, build: (*dataDirs).restoredSnapshotWithLoss, intact: lossIsReported},
 	"remote write": {nodes: 1, factor: 1, build: (*dataDirs).remoteWriteBacklog, files: []fileCase{
 		{pattern: "sent"},
 		{pattern: "writes"},

@@ -3,12 +3,14 @@ package node
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/barograph-db/barograph/cluster/completeness"
 	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cmd/barograph/internal/losses"
 	"github.com/barograph-db/barograph/ingest/catalog"
+	"github.com/barograph-db/barograph/storage"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -57,6 +59,22 @@ func (s *stack) describeSnapshot() *catalog.Snapshot {
 		about.CatchingUp = m.cluster.Completeness().Lacks(completeness.Snapshot, self)
 	}
 	return about
+}
+
+// inheritSnapshotLoss has a standalone node report the loss of the snapshot on which it starts for the first time.
+func (s *stack) inheritSnapshotLoss() error {
+	if s.db.Loss() != storage.SnapshotRestored {
+		return nil
+	}
+	lacks, err := catalog.ReadSnapshotCoverage(s.cfg.disk, s.cfg.Storage.Path)
+	if err == nil && (lacks == nil || !lacks.HasLoss()) { // A corrupt file may hide a loss.
+		return nil
+	}
+
+	if err := s.db.InheritLoss(); err != nil {
+		return fmt.Errorf("record that the snapshot lacks samples: %w", err)
+	}
+	return nil
 }
 
 // restoreSnapshot finishes the start on a snapshot directory, if that is what the data directory is.

@@ -162,6 +162,9 @@ func (s *stack) openStorage(c *scope) (err error) {
 
 	s.lastLoss = losses.OpenLatest(s.cfg.disk, s.cfg.Storage.Path, s.logger)
 	if s.cfg.Cluster.Name == "" {
+		if err := s.inheritSnapshotLoss(); err != nil {
+			return err
+		}
 		s.lastLoss.ObserveStandalone(previousVerdict, s.clock.Now())
 		s.monitor.WatchLostParts(s.db.LostParts)
 		if len(s.db.LostParts()) > 0 {
