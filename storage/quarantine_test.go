@@ -120,3 +120,29 @@ func TestDamagedListing(t *testing.T) {
 	_, err := read(db.DB, dayStart, dayStart+dayMillis)
 	require.NoError(t, err)
 }
+
+func TestBothTablesOfAPartAreCorrupt(t *testing.T) {
+	mem := vfs.NewMem()
+	db := run(t, mem, Options{Retention: century})
+	refs := define(t, db.DB, 50)
+	put(t, db.DB, row(refs, dayStart, 1))
+	require.NoError(t, db.Flush(t.Context()))
+	bad, badTables := db.parts.snapshot()[0].Meta(), tableNames(t, mem)
+	put(t, db.DB, row(refs, dayStart+dayMillis, 2))
+	require.NoError(t, db.Flush(t.Context()))
+	intact, err := read(db.DB, dayStart+dayMillis, dayStart+2*dayMillis)
+	require.NoError(t, err)
+	db.stop()
+
+	files := filesOf(t, mem, "data")
+	for _, name := range badTables {
+		files["data/store/"+name][10] ^= 0xff // This is within the first block.
+	}
+	db = run(t, diskOf(t, files), Options{Retention: century})
+	lost := db.LostParts()
+	require.Len(t, lost, 1)
+	require.Equal(t, bad.Part.String(), lost[0].Name)
+	later, err := read(db.DB, dayStart+dayMillis, dayStart+2*dayMillis)
+	require.NoError(t, err)
+	require.Equal(t, intact, later)
+}

@@ -105,9 +105,29 @@ func DiskUsage(db *pebble.DB, p keys.Part) (int64, error) {
 func allParts(db *pebble.DB) ([]keys.Part, error) {
 	fromIndex, indexErr := partsOf(db, keys.Index)
 	fromChunks, chunksErr := partsOf(db, keys.Chunks)
-	all := slices.Concat(fromIndex, fromChunks)
+	all, err := slices.Concat(fromIndex, fromChunks), errors.Join(indexErr, chunksErr)
+	if err != nil { // A listing ends at the first corrupt table, which would hide its part and all later ones.
+		fromTables, tablesErr := partsOfTables(db)
+		all, err = append(all, fromTables...), errors.Join(err, tablesErr)
+	}
 	slices.SortFunc(all, keys.Compare)
-	return slices.Compact(all), errors.Join(indexErr, chunksErr)
+	return slices.Compact(all), err
+}
+
+// partsOfTables returns the parts at the bounds of all tables, which the manifest has. Some of them may have been dropped.
+func partsOfTables(db *pebble.DB) (parts []keys.Part, _ error) {
+	levels, err := db.SSTables()
+	if err != nil {
+		return nil, fmt.Errorf("list tables: %w", err)
+	}
+	for _, table := range slices.Concat(levels...) {
+		for _, bound := range [][]byte{table.Smallest.UserKey, table.Largest.UserKey} {
+			if _, p, _, err := keys.ParsePart(bound); err == nil {
+				parts = append(parts, p)
+			}
+		}
+	}
+	return parts, nil
 }
 
 // partsOf lists the parts of a class, with one seek for each.
