@@ -445,7 +445,11 @@ func (db *DB) release() error {
 	}
 	if db.store != nil {
 		db.disk.GiveUp()
-		errs = append(errs, db.store.Close())
+		err := db.store.Close()
+		if err == nil && db.closed.Load() {
+			_ = recordManifest(db.opts.FS, db.path(storeDir)) // The disk may be full. The next Open then checks less.
+		}
+		errs = append(errs, err)
 	}
 	if db.cache != nil {
 		db.cache.Close()

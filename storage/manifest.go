@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"strconv"
 	"strings"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -22,7 +23,8 @@ const maxManifestBytes = 256 << 20
 // file, as after a power loss, and deletes all tables that are not listed before it: one flipped bit would cost everything
 // since then. But each record is synced before the next is written, so after a power loss no valid record follows an invalid
 // one. If one does, the manifest is corrupt, and opening the store would make it worse. The same applies if a record is
-// valid except for one bit, and if there are tables but no marker that names their manifest.
+// valid except for one bit, if the file has shrunk since the store was closed, and if there are tables but no marker that
+// names their manifest.
 //
 // It returns the number of invalid bytes at the end: records that were never acknowledged, unless the disk has lost synced
 // data.
@@ -39,6 +41,9 @@ func checkManifest(fs vfs.FS, dir string) (torn int64, err error) {
 	if err != nil {
 		return 0, err
 	}
+	if number, size := closedManifest(fs, dir); number == manifestNumber(name) && len(b) < size {
+		return 0, fmt.Errorf("%w: %s has only %d of its %d bytes", errManifest, path, len(b), size)
+	}
 	whole, bad := wholeRecords(b)
 	if again := nextRecord(b, bad+1); again >= 0 {
 		return 0, fmt.Errorf("%w: %s: bytes %d to %d", errManifest, path, bad, again)
@@ -47,6 +52,34 @@ func checkManifest(fs vfs.FS, dir string) (torn int64, err error) {
 		return 0, fmt.Errorf("%w: %s: a bit has flipped in the chunk at offset %d", errManifest, path, bad)
 	}
 	return int64(len(b) - whole), nil
+}
+
+// closedFile has the number of the manifest in its upper 32 bits, and its size in the lower ones, from when the store was last closed
+// or was copied for a snapshot. A manifest that was cut short later would otherwise look like one after a power loss.
+const closedFile = "closed"
+
+// recordManifest writes closedFile for a store that is not open.
+func recordManifest(fs vfs.FS, dir string) error {
+	name, err := atomicfs.ReadMarker(fs, dir, "manifest")
+	if err != nil {
+		return err
+	}
+	info, err := fs.Stat(fs.PathJoin(dir, name))
+	if err != nil {
+		return err
+	}
+	return writeSideFile(fs, fs.PathJoin(dir, closedFile), uint64(manifestNumber(name))<<32|uint64(info.Size()))
+}
+
+// closedManifest returns the contents of closedFile. The size is zero if that is missing or corrupt.
+func closedManifest(fs vfs.FS, dir string) (number uint32, size int) {
+	both, _ := readSideFile(fs, fs.PathJoin(dir, closedFile))
+	return uint32(both >> 32), int(uint32(both))
+}
+
+func manifestNumber(name string) uint32 {
+	number, _ := strconv.ParseUint(strings.TrimPrefix(name, "MANIFEST-"), 10, 64)
+	return uint32(number)
 }
 
 // refuseTables returns an error if there are tables.

@@ -80,3 +80,26 @@ func TestDamagedManifest(t *testing.T) {
 	require.Equal(t, []string{"open store: the manifest ends with an incomplete record of 9 bytes"}, told)
 	require.Equal(t, want, readAll(t, again.DB))
 }
+
+func TestTruncatedManifestOfAClosedStore(t *testing.T) {
+	mem := vfs.NewMem()
+	db := run(t, mem, Options{Retention: century})
+	fill(t, db.DB, 3)
+	snapshot, err := db.Snapshot(t.Context(), false)
+	require.NoError(t, err)
+	db.stop()
+
+	for _, dir := range []string{"data", "data/snapshots/" + snapshot} {
+		files := filesOf(t, mem, "data")
+		path := dir + "/store/MANIFEST-000001"
+		whole := files[path]
+		endOfARecord, _ := wholeRecords(whole[:len(whole)/2])
+		for _, size := range []int{len(whole) - 1, len(whole) / 2, endOfARecord} {
+			files[path] = whole[:size]
+			disk := diskOf(t, files)
+			_, err := Open(dir, Options{FS: disk})
+			require.ErrorIs(t, err, errManifest)
+			require.Equal(t, filesOf(t, diskOf(t, files), dir+"/store"), filesOf(t, disk, dir+"/store"))
+		}
+	}
+}

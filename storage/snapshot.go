@@ -79,6 +79,9 @@ func (db *DB) writeSnapshot(dir string, begun time.Time) error {
 	if err := db.store.Checkpoint(store, pebble.WithFlushedWAL()); err != nil {
 		return err
 	}
+	if err := recordManifest(fs, store); err != nil {
+		return err
+	}
 	return writeMade(fs, store, begun)
 }
 
