@@ -380,10 +380,7 @@ func (c *clusterClient) problems(ctx context.Context, s *cluster.Status) []probl
 	var told struct{ Problems []problems.Problem }
 	if err := c.do(ctx, http.MethodGet, "status/problems", nil, &told); err == nil {
 		for i := range told.Problems { // the node may not know its address behind a proxy
-			p := &told.Problems[i]
-			if at := strings.LastIndex(p.Command, " --url="); at >= 0 {
-				p.Command = p.Command[:at] + c.flags()
-			}
+			told.Problems[i].Command = withURLFlags(told.Problems[i].Command, c.flags())
 		}
 		return told.Problems
 	}
@@ -392,6 +389,21 @@ func (c *clusterClient) problems(ctx context.Context, s *cluster.Status) []probl
 		list[i] = list[i].At(c.address())
 	}
 	return list
+}
+
+// withURLFlags replaces the flag --url in the command of a problem. Names that users choose come before it, except in an import,
+// whose paths follow it.
+func withURLFlags(command, flags string) string {
+	const flag = " --url="
+	at := strings.LastIndex(command, flag)
+	if strings.HasPrefix(command, "barograph import"+flag) {
+		at = strings.Index(command, flag)
+	}
+	if at < 0 {
+		return command
+	}
+	_, rest, _ := strings.Cut(command[at+len(flag):], " ")
+	return strings.TrimSuffix(command[:at]+flags+" "+rest, " ")
 }
 
 // printStatus prints a line about the cluster, a table of nodes, and the problems.

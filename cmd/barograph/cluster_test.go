@@ -79,6 +79,17 @@ CRITICAL, for 1m30s: c\x1b is dead.
 }
 
 // An older node does not list its problems, so they are derived from its status.
+func TestCommandsOfProblemsKeepTheirArguments(t *testing.T) {
+	for told, want := range map[string]string{
+		"rm -r /data/snapshots/a":                                         "rm -r /data/snapshots/a",
+		"barograph cluster remove 'n --url=x' --url=http://inner":         "barograph cluster remove 'n --url=x' --url=http://outer",
+		"barograph backup now --url=http://inner --start-over":            "barograph backup now --url=http://outer --start-over",
+		"barograph import --url=http://inner '/a --url=' && rm -r '/a b'": "barograph import --url=http://outer '/a --url=' && rm -r '/a b'",
+	} {
+		require.Equal(t, want, withURLFlags(told, " --url=http://outer"))
+	}
+}
+
 func TestProblemsOfAnOlderNode(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/api/v1/cluster/status" {
