@@ -31,8 +31,8 @@ type Guard struct {
 	turn chan struct{}
 	// decided is the epoch of the latest loss that needs no further snapshot, and saved the one in recordFile.
 	decided, saved uint64
-	// isEmpty is set until a node that started without samples has first heard of the losses.
-	isEmpty bool
+	// isSafe is set until a node has first heard of the losses, if it started without samples, or has a snapshot of all of them.
+	isSafe bool
 	// detached is set until there is a snapshot of the detachment, and forgetDetachment until that has succeeded.
 	detached         bool
 	forgetDetachment func() error
@@ -42,7 +42,7 @@ type Guard struct {
 // Open reads which losses the node has already dealt with.
 func Open(opts Options) *Guard {
 	fs := opts.FS
-	g := &Guard{opts: opts, turn: make(chan struct{}, 1), isEmpty: opts.Empty}
+	g := &Guard{opts: opts, turn: make(chan struct{}, 1), isSafe: opts.Empty}
 	g.saved = readRecord(fs, fs.PathJoin(opts.Dir, recordFile)).Loss
 
 	// A crash may have come between a snapshot and its record.
@@ -124,6 +124,7 @@ func (g *Guard) protect(ctx context.Context) error {
 	}
 	g.failure.Store(nil)
 
+	g.isSafe = g.isSafe || g.detached && undecided != nil
 	g.detached = false
 	g.decided = loss
 	g.persist()
@@ -138,8 +139,8 @@ func (g *Guard) newLoss() (epoch uint64, exposed *series.ShardSet, undecided err
 	switch {
 	case !heard || p == nil:
 		return g.decided, nil, errUnheard
-	case g.isEmpty: // Whatever it has received since is on other nodes too.
-		g.isEmpty = false
+	case g.isSafe: // Whatever it has received since is on other nodes too.
+		g.isSafe = false
 		return max(latest, g.decided), nil, nil
 	case latest <= g.decided:
 		return g.decided, nil, nil

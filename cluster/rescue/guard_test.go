@@ -135,6 +135,23 @@ func TestWhichReturnsTakeASnapshot(t *testing.T) {
 	}
 }
 
+func TestDetachedNodeHearsOfALossAfterItsSnapshot(t *testing.T) {
+	n := newFakeNode(t)
+	n.lose(movedShard)
+	n.unheard = true
+	g := n.start()
+	g.SetDetached(func() error { return nil })
+	require.NoError(t, g.Check(t.Context()))
+
+	n.unheard = false
+	require.NoError(t, drop(t, g))
+	require.Len(t, Snapshots(n.fs, dataDir), 1)
+
+	n.loss, n.placement.Epoch = lossEpoch+1, lossEpoch+1
+	require.NoError(t, drop(t, g))
+	require.Len(t, Snapshots(n.fs, dataDir), 2, "a later loss may concern later samples")
+}
+
 func TestAcknowledgedLossStillCounts(t *testing.T) {
 	n := newFakeNode(t)
 	n.loss = lossEpoch // Its shards are no longer known.

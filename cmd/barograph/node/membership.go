@@ -2,10 +2,13 @@ package node
 
 import (
 	"context"
+	"errors"
 	"math"
 
 	"github.com/barograph-db/barograph/cluster/detach"
 	"github.com/barograph-db/barograph/cluster/rescue"
+	"github.com/barograph-db/barograph/cmd/barograph/internal/losses"
+	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -68,8 +71,16 @@ func (r *member) openRescue() {
 	n := r.node
 	r.rescue = rescue.Open(rescue.Options{
 		Self: r.cluster.Self(), Placement: r.cluster.Placement, Newest: r.cluster.Newest, LossesAfter: r.horizon.LossesAfter,
-		Store: rescue.Store{Shards: r.flushedShards, Snapshot: r.db.SnapshotWith, Drop: r.dropFromStorage},
+		Store: rescue.Store{Shards: r.flushedShards, Snapshot: r.rescueSnapshot, Drop: r.dropFromStorage},
 		Empty: !hasSamples(r.db), Dir: n.cfg.Storage.Path, FS: n.cfg.disk, Logger: n.logger,
+	})
+}
+
+// rescueSnapshot adds what this node itself has lost, so that an import reports it. The losses of the cluster are why it is taken.
+func (r *member) rescueSnapshot(ctx context.Context, skipHead bool, complete func(dir string) error) (string, error) {
+	lacks := catalog.SnapshotCoverage{Replica: losses.OfGaps(r.repairer.Gaps())}
+	return r.db.SnapshotWith(ctx, skipHead, func(dir string) error {
+		return errors.Join(lacks.Save(r.node.cfg.disk, dir), complete(dir))
 	})
 }
 

@@ -17,6 +17,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/rescue"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
+	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/cmd/barograph/problems"
 	"github.com/barograph-db/barograph/cmd/barograph/retention"
 	"github.com/barograph-db/barograph/storage/series"
@@ -314,4 +315,27 @@ func (m *simulation) returnWithoutSnapshot() {
 	require.Len(m.t, snapshots, 1)
 	require.Equal(m.t, had, m.samplesIn(removed.disk(), snapshots[0]))
 	require.Empty(m.t, m.held(removed))
+}
+
+func TestRescueSnapshotRecordsTheLossOfItsNode(t *testing.T) {
+	testenv.NoRace(t)
+	runOperations(t, map[string]operation{"detached": {3, 3, (*simulation).detachedNodeLosesItsLog}})
+}
+
+func (m *simulation) detachedNodeLosesItsLog() {
+	m.startWithFewShards()
+	n, flags := m.nodes[0], m.nodes[0].cfg.Cluster
+	m.stop(n)
+	n.cfg.Cluster = config.ClusterFlags{Detach: true}
+	m.startServing(n)
+	m.put(n, time.Now(), 1)
+	newLosing(m).deleteWALs(n)
+
+	n.cfg.Cluster = flags
+	m.startServing(n)
+	snapshots := rescue.Snapshots(n.mem, n.cfg.Storage.Path)
+	require.Len(m.t, snapshots, 1)
+	lacks, err := catalog.ReadSnapshotCoverage(n.mem, snapshots[0])
+	require.NoError(m.t, err)
+	require.True(m.t, lacks.HasLoss())
 }
