@@ -51,6 +51,11 @@ func Remember(fs vfs.FS, dir string) (r Remembered, ok bool) {
 	return r, len(r.agreed.placement.Nodes) > 1
 }
 
+// Place returns the IDs of the cluster and of the node, and the latest placement that the node had.
+func (r Remembered) Place() (cluster, self placement.NodeID, p *placement.Placement) {
+	return r.agreed.clusterID, r.self, r.agreed.placement
+}
+
 // Inquire asks some of the peers whether the cluster still counts on the node. isKnown is false if none answers in time. The options
 // need the cluster's name, a network, and any TLS.
 func (r Remembered) Inquire(ctx context.Context, opts rpc.Options) (countsOn, isKnown bool) {

@@ -6,6 +6,8 @@ import (
 	"os"
 	"slices"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
 	"github.com/barograph-db/barograph/cluster/durable"
 )
 
@@ -55,6 +57,22 @@ func decodeState(text []byte) (*state, error) {
 		}
 	}
 	return s, nil
+}
+
+// ReadGaps returns the gaps that a stopped node has saved in its data directory. There are none without the file.
+func ReadGaps(fs vfs.FS, dir string) ([]Gap, error) {
+	text, err := durable.Read(fs, fs.PathJoin(dir, stateFile), maxState)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	s, err := decodeState(text)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", stateFile, err)
+	}
+	return s.Gaps, nil
 }
 
 // load reads the state.

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math/bits"
@@ -149,7 +150,7 @@ type Missing struct {
 
 // String returns a phrase such as `3 of the 16 shards of cluster "prod" (2, 8-9)`.
 func (m Missing) String() string {
-	return fmt.Sprintf("%d of the %d shards of cluster %.100q (%s)", len(m.Shards), m.ShardCount, m.ClusterName, m.Shards)
+	return fmt.Sprintf("%d of the %d shards of cluster %.100q (%s)", len(m.Shards), m.ShardCount, cmp.Or(m.ClusterName, m.ClusterID), m.Shards)
 }
 
 // MissingShards returns an entry for each cluster of which the snapshots together lack shards. It ignores nil snapshots.

@@ -43,11 +43,19 @@ func (im *importer) readSnapshot(s *store) {
 	}
 }
 
-// warnOfMissingShards names the shards that none of the snapshots has. That is not an error, because the snapshots of
-// a cluster may be imported one by one.
+// warnOfMissingShards names the shards that none of the snapshots and data directories has. That is not an error, because
+// those of a cluster may be imported one by one.
 func (im *importer) warnOfMissingShards() {
-	for _, m := range catalog.MissingShards(im.snapshots...) {
-		im.warn("the given snapshots lack %s; import the snapshots of the other nodes too", m)
+	var replicas []*catalog.Snapshot
+	for _, s := range im.stores {
+		replicas = append(replicas, s.replica)
+	}
+	given := "snapshots"
+	if len(im.snapshots) < len(im.stores) {
+		given = "directories"
+	}
+	for _, m := range catalog.MissingShards(replicas...) {
+		im.warn("the given %[1]s lack %[2]s; import the %[1]s of the other nodes too", given, m)
 	}
 }
 

@@ -3,6 +3,7 @@
 package dirimport
 
 import (
+	"encoding/json"
 	"fmt"
 	"log/slog"
 	"os"
@@ -14,6 +15,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cluster/durable"
 	"github.com/barograph-db/barograph/cluster/horizon"
 	"github.com/barograph-db/barograph/cluster/peers/peerstest"
 	"github.com/barograph-db/barograph/cluster/placement"
@@ -77,23 +79,21 @@ func TestDirectoriesOfMembers(t *testing.T) {
 	const shardBits, replicas = 2, 2
 	p, err := placement.Bootstrap(shardBits, replicas, peerstest.Members(replicas))
 	require.NoError(t, err)
-	write := func(dir, name, text string) {
-		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
-	}
 
 	var dirs []string
 	for _, n := range p.Nodes {
-		dir, clusterID := writeStore(t, false, firstDay), placement.NodeID{7}
-		write(dir, "node-id", n.ID.String()+"\n")
-		write(dir, "placement", string(slices.Concat([]byte{1}, clusterID[:], p.Append(nil))))
-		dirs = append(dirs, dir)
+		dirs = append(dirs, memberDirectory(t, p, n.ID))
 	}
 	require.NoError(t, newFakeServer(t).run(Options{}, dirs[0]))
 
 	// One replica has yet to repair a loss of its own.
-	write(dirs[0], "repair.json", fmt.Sprintf(`{"version":1,"gaps":[{"from":%d,"to":%d,"forgot":true}]}`, march(1), march(2)))
-	require.ErrorContains(t, newFakeServer(t).run(Options{}, dirs[0]), dirs[0]+" (lost)")
-	require.NoError(t, newFakeServer(t).run(Options{}, dirs...))
+	const checkedVersion = 2
+	gaps := fmt.Appendf(nil, `{"version":1,"gaps":[{"from":%d,"to":%d,"forgot":true}]}`, march(1), march(2))
+	for _, file := range [][]byte{gaps, durable.EncodeChecked(checkedVersion, json.RawMessage(gaps))} {
+		require.NoError(t, os.WriteFile(filepath.Join(dirs[0], "repair.json"), file, 0o600))
+		require.ErrorContains(t, newFakeServer(t).run(Options{}, dirs[0]), dirs[0]+" (lost)")
+		require.NoError(t, newFakeServer(t).run(Options{}, dirs...))
+	}
 
 	// No replica makes up for a loss of the cluster, until that is acknowledged.
 	shards := &series.ShardSet{Bits: shardBits}
@@ -104,6 +104,24 @@ func TestDirectoriesOfMembers(t *testing.T) {
 
 	latest.ObserveCluster(horizon.Loss{}, time.Now())
 	require.NoError(t, newFakeServer(t).run(Options{}, dirs...))
+}
+
+func TestDirectoryWithSomeOfTheShards(t *testing.T) {
+	const shardBits, replicas, nodes = 2, 1, 2
+	p, err := placement.Bootstrap(shardBits, replicas, peerstest.Members(nodes))
+	require.NoError(t, err)
+	dir := memberDirectory(t, p, p.Nodes[0].ID)
+
+	server := newFakeServer(t)
+	require.NoError(t, server.run(Options{}, dir))
+	require.Contains(t, server.output.String(), "the given directories lack 2 of the 4 shards")
+}
+
+func memberDirectory(t *testing.T, p *placement.Placement, node placement.NodeID) string {
+	dir, clusterID := writeStore(t, false, firstDay), placement.NodeID{7}
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "node-id"), []byte(node.String()+"\n"), 0o600))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "placement"), slices.Concat([]byte{1}, clusterID[:], p.Append(nil)), 0o600))
+	return dir
 }
 
 func TestDownsampledMonthsOfAServerAreReadAtOnce(t *testing.T) {

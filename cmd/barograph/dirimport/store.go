@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/barograph-db/barograph/cluster"
 	nodelosses "github.com/barograph-db/barograph/cmd/barograph/internal/losses"
 	"github.com/barograph-db/barograph/cmd/barograph/overlay"
 	"github.com/barograph-db/barograph/cmd/barograph/spool"
@@ -79,13 +80,14 @@ func (s *store) readLosses(dir nodelosses.Directory) {
 		s.lost(fmt.Errorf("the record of its losses, so samples may be missing: %w", err))
 	}
 
-	m, ok := dir.Member()
+	remembered, ok := cluster.Remember(vfs.Default, s.path)
 	if !ok {
 		return
 	}
-	s.replica = &catalog.Snapshot{ClusterID: m.ClusterID.String(), NodeID: m.NodeID.String(), ShardCount: len(m.Placement.Shards)}
-	for shard := range m.Placement.Shards {
-		if m.Placement.HoldsComplete(series.Shard(shard), m.NodeID) {
+	clusterID, self, p := remembered.Place()
+	s.replica = &catalog.Snapshot{ClusterID: clusterID.String(), NodeID: self.String(), ShardCount: len(p.Shards)}
+	for shard := range p.Shards {
+		if p.HoldsComplete(series.Shard(shard), self) {
 			s.replica.Shards = append(s.replica.Shards, shard)
 		}
 	}
