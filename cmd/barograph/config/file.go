@@ -1,7 +1,6 @@
 package config
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -390,7 +389,7 @@ func (f *File) CheckNamed() (warnings []string, err error) {
 	sending, err := f.checkRemoteWrite()
 	errs = append(errs, err)
 	warnings = slices.Concat(warnings, f.warnings(), f.checkRegions(), f.checkBackup(), f.checkAccess(), sending)
-	lookback := cmp.Or(time.Duration(f.Barograph.Query.LookbackDelta), 5*time.Minute)
+	lookback := f.Barograph.Query.lookbackDelta()
 	for _, c := range f.jobs {
 		w, err := c.CheckFiles()
 		if time.Duration(c.ScrapeInterval) >= lookback {

@@ -1,12 +1,18 @@
 package config
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/barograph-db/barograph/ingest"
+	"github.com/barograph-db/barograph/ingest/limit"
+	"github.com/barograph-db/barograph/ingest/push"
 )
 
 // A node applies some settings on behalf of its whole cluster, or to its share of common work, such as targets, rule groups, pushed
@@ -46,17 +52,17 @@ var comparedSettings = map[string]func(r Running) any{
 	"barograph.access":                   func(r Running) any { return r.File.Barograph.Access },
 	"barograph.follow":                   func(r Running) any { return r.File.Barograph.Follow },
 	"barograph.ha":                       func(r Running) any { return r.File.Barograph.HA.shared(r.AtStart.HA) },
-	"barograph.limits.future_tolerance":  func(r Running) any { return r.AtStart.Limits.FutureTolerance },
-	"barograph.limits.histogram_buckets": func(r Running) any { return r.File.Barograph.Limits.HistogramBuckets },
-	"barograph.limits.label_name_bytes":  func(r Running) any { return r.File.Barograph.Limits.LabelNameBytes },
-	"barograph.limits.label_value_bytes": func(r Running) any { return r.File.Barograph.Limits.LabelValueBytes },
-	"barograph.limits.labels_per_series": func(r Running) any { return r.File.Barograph.Limits.LabelsPerSeries },
+	"barograph.limits.future_tolerance":  func(r Running) any { return r.AtStart.Limits.futureTolerance() },
+	"barograph.limits.histogram_buckets": func(r Running) any { return r.File.Barograph.Limits.inForce().HistogramBuckets },
+	"barograph.limits.label_name_bytes":  func(r Running) any { return r.File.Barograph.Limits.inForce().LabelNameBytes },
+	"barograph.limits.label_value_bytes": func(r Running) any { return r.File.Barograph.Limits.inForce().LabelValueBytes },
+	"barograph.limits.labels_per_series": func(r Running) any { return r.File.Barograph.Limits.inForce().LabelsPerSeries },
 	"barograph.notifications.enabled":    func(r Running) any { return r.File.Barograph.Notifications.Off() },
-	"barograph.push":                     func(r Running) any { return r.File.Barograph.Push },
-	"barograph.query.lookback_delta":     func(r Running) any { return r.AtStart.Query.LookbackDelta },
-	"barograph.region_label":             func(r Running) any { return r.File.Barograph.RegionLabel },
+	"barograph.push":                     func(r Running) any { return r.File.Barograph.Push.inForce() },
+	"barograph.query.lookback_delta":     func(r Running) any { return r.AtStart.Query.lookbackDelta() },
+	"barograph.region_label":             func(r Running) any { return r.File.RegionLabel() },
 	"barograph.regions":                  func(r Running) any { return r.File.Barograph.Regions },
-	"barograph.remote_write.enabled":     func(r Running) any { return r.File.Barograph.RemoteWrite.Enabled },
+	"barograph.remote_write.enabled":     func(r Running) any { return isOff(r.File.Barograph.RemoteWrite.Enabled) },
 	"barograph.scrape.nodes":             func(r Running) any { return r.File.Barograph.Scrape.Nodes },
 }
 
@@ -117,12 +123,39 @@ func (g Global) shared() Global {
 	return g
 }
 
-// shared returns the values in force, without the one that depends on the node's memory.
-func (h HA) shared(atStart HA) HA {
-	inForce := atStart.fixed()
-	inForce.Failover, inForce.Update, inForce.MaxClusters = h.Failover, h.Update, h.MaxClusters
-	return inForce
+// The following methods fill in defaults, so that a setting which is left out equals one that is spelled out.
+
+// shared leaves out the value that depends on the node's memory.
+func (h HA) shared(atStart HA) []any {
+	opts := atStart.Options()
+	opts.Settings = h.Settings()
+	opts.EnsureDefaults()
+	return []any{atStart.Enabled, opts.ClusterLabel, opts.ReplicaLabel, opts.Failover, opts.Update, opts.MaxClusters}
 }
+
+func (p Push) inForce() push.Settings {
+	settings := p.Settings()
+	settings.EnsureDefaults()
+	return settings
+}
+
+func (l Limits) inForce() limit.Options {
+	opts := l.Options()
+	opts.EnsureDefaults()
+	return opts
+}
+
+func (l Limits) futureTolerance() time.Duration {
+	opts := ingest.Options{MaxFuture: time.Duration(l.FutureTolerance)}
+	opts.EnsureDefaults()
+	return opts.MaxFuture
+}
+
+func (q Query) lookbackDelta() time.Duration {
+	return cmp.Or(time.Duration(q.LookbackDelta), 5*time.Minute)
+}
+
+func isOff(enabled *bool) bool { return enabled != nil && !*enabled }
 
 // ComparedSettings returns the names under which Digests returns values, in order.
 func ComparedSettings() []string { return slices.Sorted(maps.Keys(comparedSettings)) }
