@@ -46,7 +46,7 @@ func (s *stack) senderOptions() sender.Options {
 		},
 		Metadata: engine.Metadata, Retention: s.retention.Raw, Client: client.Options{ClusterID: s.clusterID},
 		KeptFrom: func(now time.Time) int64 { return max(s.db.KeptFrom(now), s.db.Expiry().Latest()) },
-		FS:       s.cfg.disk, Dir: s.cfg.Storage.Path, Now: s.clock.Now, Logger: s.logger, Registerer: s.registry,
+		FS:       s.cfg.disk, Dir: s.cfg.Storage.Path, Now: s.clock.Now, Clock: s.clock, Logger: s.logger, Registerer: s.registry,
 	}
 	if network := s.cfg.network; network != nil {
 		opts.Client.Dial = func(ctx context.Context, _, addr string) (net.Conn, error) { return network.Dial(ctx, addr) }

@@ -211,6 +211,29 @@ func TestBacklogWaitsForItsDestination(t *testing.T) {
 	}
 }
 
+func TestBacklogsAreDiscardedOnceMostNodesAreOff(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		w := newWorld(t, 3)
+		w.startAll(oneDestination)
+		time.Sleep(time.Minute)
+		w.respond(unavailable)
+		w.scrape(1, 10*time.Second, time.Minute)
+		for _, n := range w.nodes {
+			n.sender.Set(nil)
+		}
+
+		leader := w.nodes[w.cluster.Leader()].sender
+		leader.TurnOff()
+		time.Sleep(3 * unlistedTimeout)
+		require.Len(t, leader.Unlisted(), 1)
+
+		w.nodes[(w.cluster.Leader()+1)%len(w.nodes)].sender.TurnOff()
+		time.Sleep(3 * unlistedTimeout)
+		require.Empty(t, leader.Unlisted())
+		require.Len(t, leader.Losses(), 1)
+	})
+}
+
 func TestUntrackedWritesAreReported(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1)

@@ -15,6 +15,7 @@ import (
 	"github.com/barograph-db/barograph/storage/changes"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/wallclock"
 )
 
 // StateName is the name of the sender's cursor in the replicated state of a cluster.
@@ -63,6 +64,9 @@ type Options struct {
 	Now        func() time.Time      // the cluster's time; default time.Now
 	Logger     *slog.Logger          // nil discards logs
 	Registerer prometheus.Registerer // optional
+
+	// Clock says which time has certainly been reached after a jump; nil believes Now.
+	Clock *wallclock.Clock
 }
 
 // EnsureDefaults replaces zero values.

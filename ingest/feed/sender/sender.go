@@ -7,7 +7,6 @@ import (
 	"maps"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/peers"
@@ -28,7 +27,7 @@ type Sender struct {
 	opts    Options
 	metrics *metrics
 	wake    chan struct{} // The entries have changed.
-	off     atomic.Bool   // The operator has turned sending off.
+	off     bool          // as last announced by Set or TurnOff
 
 	mu struct {
 		sync.Mutex
@@ -61,13 +60,13 @@ func New(opts Options) *Sender {
 // Set replaces the entries. A destination that no node lists for a day loses its backlog. Nothing happens before the first call of
 // Set or TurnOff.
 func (s *Sender) Set(entries []Entry) {
-	s.off.Store(false)
+	s.announceOff(false)
 	s.setEntries(entries)
 }
 
-// TurnOff is like Set without entries, but backlogs are discarded at once.
+// TurnOff is like Set without entries, but backlogs are discarded at once if most nodes have called it.
 func (s *Sender) TurnOff() {
-	s.off.Store(true)
+	s.announceOff(true)
 	s.setEntries(nil)
 }
 

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/barograph-db/barograph/cluster/gossip"
+	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -14,17 +16,20 @@ const (
 	unlistedTimeout = 30 * time.Second
 	// discardDelay is how long the queue of a destination is kept when that has gone, since a file may only have been left out.
 	discardDelay = 24 * time.Hour
+	// offKey is in the gossip of the nodes that have turned sending off.
+	offKey = "remote_write.off"
 )
 
-// dropQueues removes the queues that no node has listed for a day, or at once if sending is turned off.
+// dropQueues removes the queues that no node has listed for a day, or at once if most have turned sending off.
 func (l *leader) dropQueues(r *report) {
+	reached := l.opts.Clock.Reached(l.opts.Now()).UnixMilli()
 	for key, lane := range l.lanes {
 		q := l.saved.Queues[key]
 		switch {
 		case len(l.listed[key]) > 0:
 			lane.listedAt, lane.used, q.Discard = time.Now(), true, 0
 		case !l.alone() && time.Since(lane.listedAt) < unlistedTimeout:
-		case l.off.Load(), q.Discard != 0 && l.now() >= q.Discard:
+		case l.mostAreOff(), q.Discard != 0 && reached >= q.Discard:
 			l.dropQueue(key, r)
 			continue
 		case q.Discard == 0:
@@ -34,6 +39,29 @@ func (l *leader) dropQueues(r *report) {
 		}
 		l.saved.Queues[key] = q
 	}
+}
+
+// announceOff tells the other nodes whether this one has turned sending off.
+func (s *Sender) announceOff(off bool) {
+	if s.off == off {
+		return
+	}
+	var value []byte
+	if off {
+		value = []byte{1}
+	}
+	if err := s.opts.Peers.Publish(offKey, value); err != nil {
+		s.opts.Logger.Error("Could not tell the cluster whether remote write is turned off", "err", err)
+		return
+	}
+	s.off = off
+}
+
+func (l *leader) mostAreOff() bool {
+	off := l.opts.Peers.Published(offKey)
+	return l.opts.Peers.IsMajority(func(id placement.NodeID) bool {
+		return slices.ContainsFunc(off, func(e gossip.Entry) bool { return e.Node == id })
+	})
 }
 
 func (l *leader) dropQueue(key string, r *report) {
