@@ -11,8 +11,10 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/rpc"
+	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/ingest/feed/backup/archive"
 	"github.com/barograph-db/barograph/ingest/feed/backup/bucket"
+	"github.com/barograph-db/barograph/storage/backoff"
 )
 
 const (
@@ -299,6 +301,11 @@ func (b *Backup) tryRound(ctx context.Context, d *destination, request *Request)
 			break
 		}
 		if b.endSession(); ctx.Err() != nil || !b.isWriter(b.election()) {
+			break
+		}
+
+		// Unlike the Raft leader, another writer may have yet to apply the latest cursor.
+		if errors.Is(err, feed.ErrOutdated) && !peers.IsLeader(b.opts.Peers) && !backoff.Sleep(ctx, pollInterval) {
 			break
 		}
 	}

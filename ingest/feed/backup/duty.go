@@ -50,9 +50,11 @@ type election struct {
 	recorded    keepRecord
 }
 
-func (b *Backup) election() election {
+func (b *Backup) election() election { return b.electionAfter(b.committedCheckpoint()) }
+
+func (b *Backup) electionAfter(recorded checkpoint) election {
 	tally := b.opts.Board.Tally()
-	return elect(tally.Ballots(DestinationSetting), tally.Ballots(KeepSetting), b.committedCheckpoint())
+	return elect(tally.Ballots(DestinationSetting), tally.Ballots(KeepSetting), recorded)
 }
 
 // committedCheckpoint decodes each cursor only once. The result is read-only.

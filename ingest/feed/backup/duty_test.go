@@ -95,12 +95,14 @@ func TestShorterKeepWaitsForADay(t *testing.T) {
 
 		restartWith(0)
 		require.Equal(t, long, n.backup.election().keep)
+		require.Equal(t, []string{"Set barograph.backup.keep to 1y, or an earlier release prunes older backups at once."}, n.backup.RollbackSteps())
 
 		// A mistake is corrected in time, and the next one waits for a day of its own.
 		restartWith(short)
 		time.Sleep(20 * time.Hour)
 		restartWith(long)
 		require.Nil(t, n.backup.Votes().Shortening)
+		require.Empty(t, n.backup.RollbackSteps())
 		due := time.Now().Add(shorteningDelay)
 		restartWith(short)
 		time.Sleep(12 * time.Hour)
@@ -116,4 +118,23 @@ func TestShorterKeepWaitsForADay(t *testing.T) {
 		require.NotContains(t, manifests(), oldest)
 		w.requireCurrent()
 	})
+}
+
+func TestKeepAfterAnEarlierRelease(t *testing.T) {
+	const now, keep = 1000 * day, 30 * wholeDay
+	for name, tc := range map[string]struct {
+		ages []int64
+		want time.Duration
+	}{
+		"no backups":                {},
+		"the same value":            {ages: []int64{31, 30, 29, 0}},
+		"an outage before the span": {ages: []int64{90, 29, 0}},
+		"a longer value":            {ages: []int64{90, 60, 29, 0}, want: 91 * wholeDay},
+	} {
+		var h archive.History
+		for _, age := range tc.ages {
+			h = append(h, archive.Entry{Time: now - age*day})
+		}
+		require.Equal(t, tc.want, inferKeep(h, keep, now).inForce(), name)
+	}
 }

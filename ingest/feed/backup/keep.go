@@ -2,7 +2,13 @@ package backup
 
 import (
 	"cmp"
+	"fmt"
+	"slices"
 	"time"
+
+	"github.com/prometheus/common/model"
+
+	"github.com/barograph-db/barograph/ingest/feed/backup/archive"
 )
 
 const (
@@ -40,6 +46,31 @@ func (r keepRecord) next(keep time.Duration, now, reached int64) keepRecord {
 	}
 }
 
+// inferKeep returns the record for a history that was written without one, as by release 0.7.0. It is zero unless the history has
+// backups that keep would have pruned days ago, which shows that a longer value was in force.
+func inferKeep(h archive.History, keep time.Duration, now int64) keepRecord {
+	if len(h) == 0 {
+		return keepRecord{}
+	}
+
+	// Pruning spares one backup from before the period, and may be a day behind.
+	oldest, overdue := h[0].Time, now-keep.Milliseconds()-2*day
+	isOfALaterDay := func(e archive.Entry) bool { return e.Time/day > oldest/day && e.Time < overdue }
+	if !slices.ContainsFunc(h, isOfALaterDay) {
+		return keepRecord{}
+	}
+	return keepRecord{InForce: ((now-oldest)/day + 1) * day}
+}
+
+// RollbackSteps says what to change on this node before it goes back to release 0.7.0, which applies its own Keep at once.
+func (b *Backup) RollbackSteps() []string {
+	d, inForce := b.destination.Load(), b.committedCheckpoint().Keep.inForce()
+	if d == nil || cmp.Or(d.Keep, DefaultKeep) >= inForce {
+		return nil
+	}
+	return []string{fmt.Sprintf("Set barograph.backup.keep to %s, or an earlier release prunes older backups at once.", model.Duration(inForce))}
+}
+
 // Shortening is a shorter Keep that has not taken effect yet.
 type Shortening struct {
 	From, To time.Duration
@@ -55,8 +86,8 @@ func (r keepRecord) shortening() *Shortening {
 }
 
 // recordVotes notes the winning settings in the next checkpoint.
-func (s *session) recordVotes(e election) {
-	cal := s.calendar()
+func (s *session) recordVotes() {
+	e, cal := s.electionAfter(s.checkpoint), s.calendar()
 	before := s.checkpoint.Keep
 	s.checkpoint.Settings, s.checkpoint.Keep = e.destination, before.next(e.keep, cal.now, cal.reached)
 

@@ -50,7 +50,7 @@ func (s *session) calendar() calendar {
 // round copies what has changed, and writes a manifest. Without an error, it may still have left older times for the next round.
 // request is nil unless an operator waits for it.
 func (s *session) round(ctx context.Context, interval time.Duration, request *Request) error {
-	s.recordVotes(s.election())
+	s.recordVotes()
 	s.uploaded, s.warned = 0, false
 	lacked := s.opts.Store.Losses() // What is filled in during this round is copied only by the next.
 	postponed, err := s.begin(ctx, request)

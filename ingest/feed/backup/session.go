@@ -94,6 +94,9 @@ func (b *Backup) open(ctx context.Context, d *destination, startOver bool) (*ses
 	if err != nil {
 		return nil, err
 	}
+	if s.checkpoint.Keep.InForce == 0 {
+		s.checkpoint.Keep = inferKeep(h, s.election().keep, s.now())
+	}
 	from, origin := s.checkpoint.resume(h, circumstances{location: s.location, writing: b.writing, startOver: startOver})
 	switch origin {
 	case vanished:
