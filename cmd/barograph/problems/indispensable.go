@@ -40,6 +40,8 @@ func (l *list) indispensableNodes() {
 	remedy := "Restart the nodes with --cluster.replication-factor=4, which gives each shard two replicas in each zone, and takes a third more disk space."
 	smallest := slices.MinFunc(slices.Sorted(maps.Keys(inZone)), func(a, b string) int { return inZone[a] - inZone[b] })
 	switch {
+	case inZone[""] > 0:
+		remedy = "Some nodes lack --cluster.zone, and count as one zone together. Give all nodes a zone, or none of them."
 	case inZone[smallest] == 1 && s.ReplicationFactor >= twoInEachZone:
 		remedy = fmt.Sprintf("Add a node in the zone %q, or in a third zone. Or run all nodes without --cluster.zone.", smallest)
 	case inZone[smallest] == 1:
