@@ -1,14 +1,19 @@
 package config
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/alecthomas/kingpin/v2"
 	"github.com/alecthomas/units"
 )
+
+// initialHoldTime is in force until the nodes vote for another.
+const initialHoldTime = Duration(5 * time.Minute)
 
 // Effective returns the values in force by the names of their flags. Those that the command line leaves open come from
 // the configuration in force, the memory and the node's external URL.
@@ -20,6 +25,7 @@ func (c *Flags) Effective(b Barograph, m Memory, externalURL string) map[string]
 	maps.Copy(flags, c.Values)
 	for name, value := range map[string]string{
 		"node.name":              c.Name,
+		"cluster.hold-time":      cmp.Or(c.Cluster.HoldTime, initialHoldTime).String(),
 		"storage.retention":      b.Retention.Times().String(),
 		"storage.retention-size": b.Retention.Size.String(),
 		"storage.chunk-memory":   Bytes(c.ChunkMemory(m)).String(),
@@ -57,6 +63,9 @@ func (c *Flags) Changed() map[string]string {
 		if value != defaults[name] && (defaults[name] != "" || !slices.Contains([]string{"0", "0s", "0B", "false"}, value)) {
 			changed[name] = value
 		}
+	}
+	if c.Cluster.HoldTime == initialHoldTime {
+		delete(changed, "cluster.hold-time")
 	}
 	return changed
 }
