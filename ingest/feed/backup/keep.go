@@ -53,6 +53,8 @@ func inferKeep(h archive.History, keep time.Duration, now int64) keepRecord {
 		return keepRecord{}
 	}
 
+	now = max(now, h.Last().Time) // The clock may be behind.
+
 	// Pruning spares one backup from before the period, and may be a day behind.
 	oldest, overdue := h[0].Time, now-keep.Milliseconds()-2*day
 	isOfALaterDay := func(e archive.Entry) bool { return e.Time/day > oldest/day && e.Time < overdue }
