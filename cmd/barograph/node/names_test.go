@@ -25,6 +25,7 @@ var rareFiles = []string{
 	"acknowledged-raw-N-N", "acknowledged-raw-N-N.new", "rescue", "rescue.new", "snapshots/TIME-RANDOM/rescued", "snapshots/TIME-RANDOM/rescued.new",
 	"latest-loss", "latest-loss.new", "samples-lost", "samples-lost.new", "unsynced", "unsynced.new",
 	"horizon", "horizon.new", "role.json", "role.json.new", "scopes", "scopes.new", "snapshots", "store/snapshot",
+	"catalog", "coverage", "snapshot.json",
 	"snapshots/TIME-RANDOM/catalog", "snapshots/TIME-RANDOM/catalog.new", "snapshots/TIME-RANDOM/snapshot.json", "snapshots/TIME-RANDOM/snapshot.json.new",
 }
 
