@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/barograph-db/barograph/cluster/gossip"
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -58,10 +57,11 @@ func (s *Sender) announceOff(off bool) {
 }
 
 func (l *leader) mostAreOff() bool {
-	off := l.opts.Peers.Published(offKey)
-	return l.opts.Peers.IsMajority(func(id placement.NodeID) bool {
-		return slices.ContainsFunc(off, func(e gossip.Entry) bool { return e.Node == id })
-	})
+	off := map[placement.NodeID]bool{}
+	for _, entry := range l.opts.Peers.Published(offKey) {
+		off[entry.Node] = true
+	}
+	return l.opts.Peers.IsMajority(func(id placement.NodeID) bool { return off[id] })
 }
 
 func (l *leader) dropQueue(key string, r *report) {
