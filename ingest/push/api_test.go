@@ -1,18 +1,18 @@
-package push
+package push_test
 
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/common/expfmt"
-	"github.com/prometheus/prometheus/model/histogram"
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/storage/series"
+	. "github.com/barograph-db/barograph/ingest/push"
 )
 
 // The API shows the buckets of native histograms, and /metrics has each series once if a histogram has both forms.
@@ -57,20 +57,20 @@ func TestNativeHistogramsAreShown(t *testing.T) {
 
 // A classic histogram that the scrape job stores with custom buckets is shown as it was pushed.
 func TestCustomBucketsAreShown(t *testing.T) {
-	x := exposed{}
-	x.addNative(line{family: "h", labels: series.AppendPair(nil, "__name__", "h")}, &histogram.FloatHistogram{
-		Schema: histogram.CustomBucketsSchema, CustomValues: []float64{1, 2.5, 5}, Count: 6, Sum: 9,
-		PositiveSpans: []histogram.Span{{Offset: 0, Length: 1}, {Offset: 1, Length: 2}}, PositiveBuckets: []float64{1, 2, 3},
+	inWorld(t, Settings{}, func(w *world) {
+		w.See(target(t, "[{job_name: p, honor_labels: true, convert_classic_histograms_to_nhcb: true, static_configs: [{targets: ['p:9091']}]}]"))
+		pushed := []string{
+			`h_bucket{instance="",job="j",le="1.0"} 1`, `h_bucket{instance="",job="j",le="2.5"} 1`, `h_bucket{instance="",job="j",le="5.0"} 3`,
+			`h_bucket{instance="",job="j",le="+Inf"} 6`, `h_sum{instance="",job="j"} 9`, `h_count{instance="",job="j"} 6`,
+		}
+		require.Equal(t, 200, w.push("PUT", "/metrics/job/j", "# TYPE h histogram\n"+strings.Join(pushed, "\n")+"\n"))
+		require.Len(t, w.natives, 1)
+
+		text, err := w.Part(t.Context(), false)
+		require.NoError(t, err)
+		timestamp := fmt.Sprintf(" %d\n", w.begin.UnixMilli())
+		require.Contains(t, string(text), strings.Join(pushed, timestamp)+timestamp)
 	})
-	var text strings.Builder
-	require.NoError(t, x.write(&text, false))
-	require.Equal(t, `h_bucket{instance="",le="1.0"} 1
-h_bucket{instance="",le="2.5"} 1
-h_bucket{instance="",le="5.0"} 3
-h_bucket{instance="",le="+Inf"} 6
-h_sum{instance=""} 9
-h_count{instance=""} 6
-`, text.String())
 }
 
 // A series that two groups have appears once in /metrics, and in both groups in the API.

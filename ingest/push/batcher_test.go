@@ -1,4 +1,4 @@
-package push
+package push_test
 
 import (
 	"errors"
@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	. "github.com/barograph-db/barograph/ingest/push"
 )
 
 // Pushes that arrive during a write are written together, and each gets the result of its own samples.
@@ -97,8 +99,9 @@ func TestManyPushesShareASync(t *testing.T) {
 // has left.
 func TestAPushWaitsForAWhile(t *testing.T) {
 	inWorld(t, Settings{}, func(w *world) {
+		const longestWait = 30 * time.Second
 		require.Equal(t, 200, w.push("PUT", backup, "a 1\n"))
-		w.takes = writeTime + time.Second
+		w.takes = longestWait + time.Second
 		first := make(chan int)
 		go func() { first <- w.push("PUT", backup, "a 2\n") }()
 		synctest.Wait()
@@ -106,7 +109,7 @@ func TestAPushWaitsForAWhile(t *testing.T) {
 		code, answer := w.ask("PUT", backup, "a 3\n")
 		require.Equal(t, 503, code)
 		require.Contains(t, answer, "wait for another push")
-		require.Equal(t, writeTime, time.Since(began))
+		require.Equal(t, longestWait, time.Since(began))
 		require.Equal(t, 200, <-first)
 		w.takes = 0
 		require.Equal(t, 200, w.push("PUT", backup, "a 4\n"))

@@ -1,4 +1,4 @@
-package push
+package push_test
 
 import (
 	"encoding/binary"
@@ -8,11 +8,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/barograph-db/barograph/ingest/limit"
+	. "github.com/barograph-db/barograph/ingest/push"
 )
 
 // numbered repeats a format with the numbers from 0 to n-1.
@@ -40,7 +40,7 @@ func TestLimitsAreCheckedBeforeParsing(t *testing.T) {
 		{"labels on several lines", backup, textType, "a{" + numbered("l%d=\"\n\",", 10_000) + "} 1\n", "a quote is not closed"},
 		{"labels in the URL", backup + numbered("/l%d/x", 1000), textType, "a 1\n", "the URL has more than 128 labels"},
 		{"value in the URL", backup + "/l/" + strings.Repeat("x", 9000), textType, "a 1\n", "label-value-too-long"},
-		{"line", backup, textType, "a " + strings.Repeat("\x01", maxLineBytes) + "\n", "line-too-long"},
+		{"line", backup, textType, "a " + strings.Repeat("\x01", 1<<20) + "\n", "line-too-long"},
 		{"series", backup, textType, numbered("a%d 1\n", 50_010), "50010 series, the limit is 50000"},
 		{"families", backup, textType, numbered("# HELP a%d a\n", 60_000), "in_flight_bytes"},
 		{"series with a long group", backup + "/l/" + strings.Repeat("x", 8000), textType, numbered("a%d 1\n", 5000), "in_flight_bytes"},
@@ -87,7 +87,7 @@ func TestMaxSeries(t *testing.T) {
 		w.after(11 * time.Second)
 		require.Equal(t, 400, w.push("POST", backup, "b 1\n"))
 		require.Equal(t, 200, w.push("PUT", backup, "b 1\n"))
-		require.InDelta(t, 3, testutil.ToFloat64(w.metrics.refused[tooManySeries]), 0)
+		require.InDelta(t, 3, w.metric("refused_total"), 0)
 	})
 	inWorld(t, Settings{MaxSeries: 4}, func(w *world) {
 		w.See(target(t, "[{job_name: pushed, honor_labels: true, static_configs: [{targets: ['localhost:9091']}], "+

@@ -1,13 +1,31 @@
-package push
+package push_test
 
 import (
+	"context"
 	"strings"
 	"testing"
 
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 	"github.com/stretchr/testify/require"
+
+	. "github.com/barograph-db/barograph/ingest/push"
 )
+
+// merge returns what a node without groups shows to a scraper, if other nodes have these texts.
+func merge(t *testing.T, texts ...string) (merged string) {
+	inWorld(t, Settings{}, func(w *world) {
+		w.options.Others = func(context.Context, bool) (parts [][]byte, _ error) {
+			for _, text := range texts {
+				parts = append(parts, []byte(text))
+			}
+			return parts, nil
+		}
+		w.restart()
+		merged = w.scrape(nil)
+	})
+	return merged
+}
 
 // The groups of several nodes are exposed like those of one node.
 func TestMerge(t *testing.T) {
@@ -45,12 +63,12 @@ s{instance="",job="1",quantile="0.5"} 1 1000
 s_sum{instance="",job="1"} 1 1000
 s_sum{instance="",job="2"} 1 1000
 `
-	got := string(merge([][]byte{[]byte(a), []byte(b)}))
+	got := merge(t, a, b)
 	quoted := "# TYPE \"d.e\" counter\n{\"d.e\",instance=\"\",job=\"2\"} 1 1000\n"
 	require.Contains(t, got, quoted)
 	require.Equal(t, want, strings.Replace(got, quoted, "", 1))
-	require.Equal(t, a, string(merge([][]byte{[]byte(a)})))
-	require.Empty(t, merge([][]byte{nil, nil}))
+	require.Equal(t, a, merge(t, a))
+	require.Empty(t, merge(t, "", ""))
 	parser := expfmt.NewTextParser(model.UTF8Validation)
 	_, err := parser.TextToMetricFamilies(strings.NewReader(got))
 	require.NoError(t, err)

@@ -1,22 +1,20 @@
-package push
+package push_test
 
 import (
-	"encoding/json"
 	"net/http"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/peers/peerstest"
+	. "github.com/barograph-db/barograph/ingest/push"
 	"github.com/barograph-db/barograph/ingest/share"
 	"github.com/barograph-db/barograph/ingest/share/lists"
 )
 
 // FuzzCalls sends two messages to each method that other nodes call. A group that the call does not name stays as it is.
 func FuzzCalls(f *testing.F) {
-	head, err := json.Marshal(requestHead{Method: http.MethodPut, URL: "/metrics/job/new", Header: http.Header{}, Length: 4, User: &forwardedUser{Name: "team"}})
-	require.NoError(f, err)
-	f.Add(head, []byte("m 1\n"))
+	f.Add([]byte(`{"method": "PUT", "url": "/metrics/job/new", "header": {}, "length": 4, "user": {"name": "team"}}`), []byte("m 1\n"))
 	f.Add([]byte(`{"method": "POST", "url": "/metrics/job/new", "length": -7}`), []byte("m 1\n"))
 	f.Add([]byte(`{"search": "job", "limit": -1}`), []byte{})
 	f.Add([]byte(`{"group": "AQ==", "scope": "", "limit": 5}`), []byte{})
@@ -28,7 +26,7 @@ func FuzzCalls(f *testing.F) {
 			p, state := peerstest.New(nil).Add(), lists.NewState()
 			sharing, err := share.NewSharing(share.Options{Peers: p, Lists: state})
 			require.NoError(w.t, err)
-			NewCluster(p, sharing, state, func() bool { return false }).gateway.Store(w.Gateway)
+			NewCluster(p, sharing, state, func() bool { return false }).Accept(w.Gateway)
 			sharing.Update()
 			for _, method := range p.Methods() {
 				s, err := p.Open(w.t.Context(), p.Self(), method)

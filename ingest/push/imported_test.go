@@ -1,4 +1,4 @@
-package push
+package push_test
 
 import (
 	"fmt"
@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	. "github.com/barograph-db/barograph/ingest/push"
 )
 
 // An imported group keeps the times of its last pushes, also when it is repeated after a restart.
@@ -35,7 +37,7 @@ func TestImportKeepsPushTimes(t *testing.T) {
 		require.Equal(t, []float64{900000100}, values(failureTime))
 
 		w.after(time.Second)
-		now := seconds(time.Now().UnixMilli())
+		now := float64(time.Now().UnixMilli()) / 1000
 		require.Equal(t, 200, w.push("PUT", "/metrics/job/backup", "m 2\n"))
 		require.Equal(t, 409, w.push("PUT", imported, "m 1\n"), "the import must not undo a newer push")
 		w.after(time.Minute)

@@ -1,4 +1,4 @@
-package push
+package push_test
 
 import (
 	"fmt"
@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
 
+	. "github.com/barograph-db/barograph/ingest/push"
 	"github.com/barograph-db/barograph/ingest/scrape/job"
 )
 
@@ -150,7 +151,7 @@ func TestGroupsThatMove(t *testing.T) {
 		require.Equal(t, `{__name__="a", instance="db1", job="backup"} 0:1`, w.show(`"a"`))
 		set(false, true)
 		w.after(5 * time.Second)
-		require.Empty(t, w.Gateway.mu.groups)
+		require.Zero(t, w.metric("groups"))
 		require.Len(t, w.lists(), 1, "the list stays for the group's new owner")
 		w.samples[`{__name__="a", instance="db1", job="backup"}`][w.begin.UnixMilli()+26000] = 2 // The other node accepts a push.
 		set(true, true)

@@ -1,4 +1,4 @@
-package push
+package push_test
 
 import (
 	"errors"
@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	. "github.com/barograph-db/barograph/ingest/push"
 )
 
 // Two groups that can push the same series.
@@ -101,7 +103,11 @@ func TestASeriesLeavesOneOfTwoGroups(t *testing.T) {
 				require.Equal(t, 202, w.push("DELETE", narrowGroup, ""))
 				require.Equal(t, 202, w.push("DELETE", wideGroup, ""))
 				require.Equal(t, "100 105 x", w.runs("files"))
-				require.Empty(t, w.overlaps.single)
+
+				// A series that no group has any more does not count as an overlap when it comes back.
+				require.Equal(t, 200, w.push("PUT", narrowGroup, "files 110\n"))
+				n, _ = w.Overlaps()
+				require.Zero(t, n)
 			})
 		})
 	}

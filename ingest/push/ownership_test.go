@@ -1,4 +1,4 @@
-package push
+package push_test
 
 import (
 	"context"
@@ -9,8 +9,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
+	. "github.com/barograph-db/barograph/ingest/push"
 	"github.com/barograph-db/barograph/ingest/push/groups"
 )
 
@@ -91,13 +93,15 @@ func TestDeleteOnANodeThatLags(t *testing.T) {
 		require.Equal(t, 200, w.push("PUT", backup, "a 1\n"))
 		opts := w.options
 		opts.Lists, opts.Mine = laggingLists{opts.Lists}, func(uint64) (bool, bool) { return true, false }
+		w.registry = prometheus.NewRegistry()
+		opts.Registerer = w.registry
 		lagging, err := New(opts, Settings{})
 		require.NoError(t, err)
-		key, err := groups.Parse(backup, false)
-		require.NoError(t, err)
-		require.NoError(t, lagging.delete(w.t.Context(), key, lagging.now()))
+		response := httptest.NewRecorder()
+		lagging.ServeHTTP(response, httptest.NewRequestWithContext(w.t.Context(), "DELETE", backup, nil))
+		require.Equal(t, 202, response.Code)
 		require.Empty(t, w.lists())
-		require.Empty(t, lagging.mu.groups)
+		require.Zero(t, w.metric("groups"))
 	})
 }
 
@@ -108,7 +112,7 @@ func TestFailedPushOnANodeThatLags(t *testing.T) {
 		w.join(&o)
 		require.Equal(t, 200, w.push("PUT", backup, "a 1\n"))
 		opts := w.options
-		opts.Lists = laggingLists{opts.Lists}
+		opts.Lists, opts.Registerer = laggingLists{opts.Lists}, nil
 		opts.Mine = func(uint64) (bool, bool) { return true, false }
 		lagging, err := New(opts, Settings{})
 		require.NoError(t, err)

@@ -1,4 +1,4 @@
-package push
+package push_test
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	. "github.com/barograph-db/barograph/ingest/push"
 	"github.com/barograph-db/barograph/ingest/push/groups"
 	"github.com/barograph-db/barograph/ingest/scrape/job"
 )
@@ -77,7 +78,7 @@ func TestPortTargetIsSharedAndSaved(t *testing.T) {
 		scraper, other := w.portNode(prod.Config), w.portNode(prod.Config)
 		require.Equal(t, "none", other.env())
 		scraper.Scraped(prod)
-		w.after(2 * targetInterval)
+		w.after(2 * TargetInterval)
 		require.Equal(t, "prod prod", scraper.env()+" "+other.env())
 		scraper.stop()
 		other.stop()
@@ -85,8 +86,10 @@ func TestPortTargetIsSharedAndSaved(t *testing.T) {
 		w.restart()
 		restarted := w.portNode(prod.Config)
 		restarted.stop()
-		require.True(t, newView(prod).same(newView(restarted.seen)), "the target applies before it is discovered or scraped")
-		require.Empty(t, w.Gateway.mu.groups, "the saved target is not a group")
+		require.Equal(t, prod.Public, restarted.seen.Public, "the target applies before it is discovered or scraped")
+		require.Same(t, prod.Config, restarted.seen.Config)
+		require.True(t, restarted.seen.ClassicHistograms)
+		require.Zero(t, w.metric("groups"), "the saved target is not a group")
 
 		restarted.SetJobs(nil, nil)
 		require.Equal(t, "none", restarted.env())
@@ -99,7 +102,7 @@ func TestPortTargetAmongSeveral(t *testing.T) {
 		n := w.portNode(first.Config, a.Config)
 		scrape := func(t *job.Target) string {
 			n.Scraped(t)
-			w.after(2 * targetInterval)
+			w.after(2 * TargetInterval)
 			return n.env()
 		}
 		n.discover(a, b)
@@ -125,7 +128,7 @@ func TestPortTargetDuringARollout(t *testing.T) {
 			old.discover(before)
 			reloaded.discover(after)
 			old.Scraped(before)
-			w.after(2 * targetInterval)
+			w.after(2 * TargetInterval)
 			for range 10 {
 				reloaded.Scraped(after)
 				w.after(5 * time.Second)
@@ -142,12 +145,12 @@ func TestPortTargetExpires(t *testing.T) {
 		prod := gatewayTarget(t, "gateway", "prod")
 		n := w.portNode(prod.Config)
 		n.Scraped(prod)
-		w.after(2 * targetExpiry)
+		w.after(2 * TargetExpiry)
 		require.Equal(t, "prod", n.env(), "service discovery may be down")
 		n.discover(gatewayTarget(t, "gateway", "elsewhere"))
-		w.after(targetExpiry / 2)
+		w.after(TargetExpiry / 2)
 		require.Equal(t, "prod", n.env())
-		w.after(targetExpiry)
+		w.after(TargetExpiry)
 		require.Equal(t, "none", n.env())
 		require.Empty(t, w.lists())
 	})
@@ -155,17 +158,21 @@ func TestPortTargetExpires(t *testing.T) {
 
 // Older releases take the saved target for a group without series. They must neither fail nor delete it.
 func TestSavedTargetReadsAsAnEmptyGroup(t *testing.T) {
-	require.Equal(t, groups.Of(map[string]string{"__target__": ""}), targetKey)
 	inWorld(t, Settings{}, func(w *world) {
-		encoded := encodeTarget(gatewayTarget(t, "gateway", "prod"))
+		prod := gatewayTarget(t, "gateway", "prod")
+		w.portNode(prod.Config).Scraped(prod)
+		w.after(2 * TargetInterval)
+		encoded := w.file.Get(groups.Of(map[string]string{"__target__": ""}))
 		list, err := groups.DecodeList(encoded)
 		require.NoError(t, err)
 		require.Equal(t, `{__always_scrape_classic_histograms__="true", __convert_classic_histograms_to_nhcb__="false", __job_name__="gateway", `+
 			`__scrape_native_histograms__="false", env="prod", instance="gateway:9091", job="gateway"}`, list.Common.String())
-		require.NoError(t, w.file.Put(w.t.Context(), targetKey, encoded))
-		w.adoptGroup(targetKey, encoded)
+
+		ordinary := groups.Of(map[string]string{"job": "ordinary"})
+		require.NoError(t, w.file.Put(w.t.Context(), ordinary, encoded))
+		w.restart()
 		w.after(5 * time.Minute)
-		require.Equal(t, encoded, w.file.Get(targetKey))
+		require.Equal(t, encoded, w.file.Get(ordinary))
 		require.Empty(t, w.show())
 	})
 }

@@ -1,14 +1,15 @@
-package push
+package push_test
 
 import (
 	"errors"
 	"fmt"
-	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	. "github.com/barograph-db/barograph/ingest/push"
 )
 
 const backup = "/metrics/job/backup/instance/db1"
@@ -145,7 +146,8 @@ func TestWhatFailsIsTriedAgain(t *testing.T) {
 		}
 		fail(errors.New("no quorum"))
 		require.Equal(t, 503, w.push("PUT", backup, "a 1\n"))
-		require.Empty(t, w.Gateway.mu.groups, "nothing is left of the group")
+		require.Empty(t, w.lists())
+		require.Equal(t, "[]", w.shownTo(nil), "nothing is left of the group")
 		fail(nil)
 		require.Equal(t, 200, w.push("PUT", backup, "# TYPE a gauge\na 1\nb 1\n"))
 		require.Equal(t, map[string]string{"a": "gauge"}, w.kinds)
@@ -176,16 +178,11 @@ func TestPushesThatAreAlike(t *testing.T) {
 			t.Helper()
 			require.Equal(t, 200, w.push("PUT", backup, fmt.Sprintf("a %d\nb %d\n", a, b)))
 		}
-		shown := func() string {
-			answer := httptest.NewRecorder()
-			w.Metrics(answer, httptest.NewRequest("GET", "/metrics", nil))
-			return answer.Body.String()
-		}
 		for i := range 5 {
 			push(i, 2*i)
 			w.after(time.Second)
 		}
-		require.Contains(t, shown(), fmt.Sprintf("a{instance=\"db1\",job=\"backup\"} 4 %d\n", w.begin.UnixMilli()+4000))
+		require.Contains(t, w.scrape(nil), fmt.Sprintf("a{instance=\"db1\",job=\"backup\"} 4 %d\n", w.begin.UnixMilli()+4000))
 		push(5, 10)
 		w.after(20 * time.Second)
 		require.Equal(t, strings.TrimSpace(`
@@ -215,37 +212,5 @@ func TestAPushAfterADeletionThatFailed(t *testing.T) {
 		require.Equal(t, 200, w.push("PUT", backup, "a 2\n"))
 		w.after(15 * time.Second)
 		require.Equal(t, `{__name__="a", instance="db1", job="backup"} 0:1 0.1:1 0.2:1 0.301:2 12.137:2`, w.show(`"a"`))
-	})
-}
-
-// If a job pushes less often than its group is repeated, its pushes are not checked each time. After a long silence
-// nothing is kept for the check.
-func TestPushesNowAndThenAreNotCheckedAgain(t *testing.T) {
-	inWorld(t, Settings{Interval: 10 * time.Second}, func(w *world) {
-		state := func() (p *packed, r *reading) {
-			w.each(func(one *group) { p, r = one.packed, one.reading })
-			return p, r
-		}
-		require.Equal(t, 200, w.push("PUT", backup, "a 1\n"))
-		first, _ := state()
-		require.NotNil(t, first)
-		for range 3 {
-			w.after(20 * time.Minute)
-			require.Equal(t, 200, w.push("PUT", backup, "a 2\n"))
-			now, _ := state()
-			require.Same(t, first, now)
-		}
-
-		require.Equal(t, 200, w.push("PUT", backup, "b 1\n"))
-		now, reading := state()
-		require.Nil(t, now, "series a has not ended yet")
-		require.NotNil(t, reading)
-		w.after(14 * time.Minute)
-		_, later := state()
-		require.Same(t, reading, later)
-		w.after(2 * time.Minute)
-		now, later = state()
-		require.NotNil(t, now)
-		require.Nil(t, later)
 	})
 }

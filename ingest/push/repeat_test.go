@@ -1,4 +1,4 @@
-package push
+package push_test
 
 import (
 	"errors"
@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	. "github.com/barograph-db/barograph/ingest/push"
 )
 
 func TestFailingRepeatsAreLoggedOnceAMinute(t *testing.T) {

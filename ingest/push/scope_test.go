@@ -1,7 +1,6 @@
-package push
+package push_test
 
 import (
-	"encoding/json"
 	"fmt"
 	"net/http/httptest"
 	"strings"
@@ -12,6 +11,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/stretchr/testify/require"
 
+	. "github.com/barograph-db/barograph/ingest/push"
 	"github.com/barograph-db/barograph/ingest/push/groups"
 	"github.com/barograph-db/barograph/storage/scope"
 )
@@ -192,7 +192,7 @@ func TestUsersShareNoBatch(t *testing.T) {
 }
 
 func TestOneScopeCannotUseUpALimit(t *testing.T) {
-	for limit, s := range map[string]Settings{tooManyGroups: {MaxGroups: 20}, tooManyBytes: {MaxBytes: 2000}} {
+	for limit, s := range map[string]Settings{"max_groups": {MaxGroups: 20}, "max_bytes": {MaxBytes: 2000}} {
 		inWorld(t, s, func(w *world) {
 			accepted := 0
 			for i := range 40 {
@@ -205,12 +205,12 @@ func TestOneScopeCannotUseUpALimit(t *testing.T) {
 				require.Contains(t, answer.Body.String(), "its share of barograph.push."+limit)
 				w.as(team("a"), 400, "PUT", fmt.Sprint("/metrics/job/", i), "m 1 1\n") // A failed push creates no group either.
 			}
-			if limit == tooManyGroups {
+			if limit == "max_groups" {
 				require.Equal(t, 10, accepted)
 			} else {
 				require.InDelta(t, 1000, w.file.Bytes(), 100)
 			}
-			require.Len(t, w.Gateway.mu.groups, accepted)
+			require.EqualValues(t, accepted, w.metric("groups"))
 			w.as(team("a"), 200, "PUT", "/metrics/job/0", "m 2\n")
 			w.as(team("b"), 200, "PUT", "/metrics/job/0", "m 1\n")
 			w.as(nil, 200, "PUT", "/metrics/job/0", "m 1\n")
@@ -245,17 +245,4 @@ func TestImportWithinAScope(t *testing.T) {
 		list := w.file.Get(groups.Of(map[string]string{"job": "a", "team": "a"}))
 		require.Equal(t, groups.EncodeScope(team("a").Scope), groups.ScopeOf(list), "a restore keeps the scope")
 	})
-}
-
-func TestTheUserIsForwarded(t *testing.T) {
-	u := &scope.User{Name: "a", Tenant: "t", Limits: scope.Limits{SamplesPerSecond: 5}}
-	u.Scope = scope.New(labels.FromStrings("team", "a"), matching(labels.MatchNotRegexp, "env", "a|b").Scope.Matchers())
-	data, err := json.Marshal(requestHead{User: forwardUser(u)})
-	require.NoError(t, err)
-	var head requestHead
-	require.NoError(t, json.Unmarshal(data, &head))
-	got, err := head.User.decode(new(scopes))
-	require.NoError(t, err)
-	require.Equal(t, senderOf(scope.WithUser(t.Context(), u)), senderOf(scope.WithUser(t.Context(), got)))
-	require.Equal(t, u.Limits, got.Limits)
 }

@@ -1,4 +1,4 @@
-package push
+package push_test
 
 import (
 	"encoding/binary"
@@ -7,6 +7,8 @@ import (
 	"unicode/utf16"
 
 	"github.com/stretchr/testify/require"
+
+	. "github.com/barograph-db/barograph/ingest/push"
 )
 
 func inUTF16(text string, order binary.AppendByteOrder) string {

@@ -1,10 +1,9 @@
-package push
+package push_test
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"math"
 	"net/http/httptest"
 	"slices"
@@ -15,6 +14,7 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/prometheus/discovery"
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/value"
@@ -24,6 +24,7 @@ import (
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/intake"
 	"github.com/barograph-db/barograph/ingest/limit"
+	. "github.com/barograph-db/barograph/ingest/push"
 	"github.com/barograph-db/barograph/ingest/push/groups"
 	"github.com/barograph-db/barograph/ingest/scrape/job"
 	"github.com/barograph-db/barograph/storage/scope"
@@ -33,6 +34,14 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
+const (
+	textType     = "text/plain; version=0.0.4"
+	protobufType = "application/vnd.google.protobuf; proto=io.prometheus.client.MetricFamily; encoding=delimited"
+
+	pushTime    = "push_time_seconds"
+	failureTime = "push_failure_time_seconds"
+)
+
 // world is a gateway with a storage in memory, in a synctest bubble.
 type world struct {
 	t        *testing.T
@@ -41,8 +50,9 @@ type world struct {
 	settings Settings
 	options  Options
 	*Gateway
-	file *groups.File
-	stop func()
+	file     *groups.File
+	registry *prometheus.Registry
+	stop     func()
 
 	mu      sync.Mutex
 	fails   error
@@ -77,6 +87,8 @@ func (w *world) start() {
 	require.NoError(w.t, err)
 	require.Zero(w.t, lost)
 	w.options.Appender, w.options.Intake, w.options.Lists, w.options.Select = w, intake.New(limits, nil), listsOf{w.file, w}, w.find
+	w.registry = prometheus.NewRegistry()
+	w.options.Registerer = w.registry
 	w.Gateway, err = New(w.options, w.settings)
 	require.NoError(w.t, err)
 	ctx, cancel := context.WithCancel(w.t.Context())
@@ -125,7 +137,7 @@ func (w *world) Append(ctx context.Context, b *ingest.Batch) (res ingest.Result,
 		require.NoError(w.t, err)
 		set, err := series.FromPairs(nil, pairs)
 		require.NoError(w.t, err)
-		require.True(w.t, contains(scope.Of(ctx), set), "%s is outside the scope of its batch", set)
+		require.True(w.t, scope.Of(ctx).Contains(func(name string) string { return string(set.Get(name)) }), "%s is outside the scope of its batch", set)
 		if w.refuses != "" && string(set.Get("__name__")) == w.refuses {
 			res.Rejections.Add(ingest.TooManySeries, ingest.Counts{Samples: r.Floats.Len()}, set.String)
 			continue
@@ -215,16 +227,30 @@ func (w *world) ask(method, path, text string, header ...string) (int, string) {
 	return answer.Code, answer.Body.String()
 }
 
-// each calls look for each group, while it holds the group's turn.
-func (w *world) each(look func(*group)) {
-	w.Gateway.mu.RLock()
-	all := slices.Collect(maps.Values(w.Gateway.mu.groups))
-	w.Gateway.mu.RUnlock()
-	for _, one := range all {
-		require.NoError(w.t, one.turn.take(w.t.Context()))
-		look(one)
-		one.turn.end()
+// scrape returns what GET /metrics shows to a scraper of a user.
+func (w *world) scrape(u *scope.User) string {
+	r := httptest.NewRequestWithContext(scope.WithUser(w.t.Context(), u), "GET", "/metrics", nil)
+	r.Header.Set("X-Prometheus-Scrape-Timeout-Seconds", "10")
+	answer := httptest.NewRecorder()
+	w.Metrics(answer, r)
+	return answer.Body.String()
+}
+
+// metric returns the sum of the series of one of the gateway's counters or gauges.
+func (w *world) metric(name string) (sum float64) {
+	families, err := w.registry.Gather()
+	require.NoError(w.t, err)
+	for _, f := range families {
+		if f.GetName() != "barograph_push_"+name {
+			continue
+		}
+		for _, m := range f.GetMetric() {
+			sum += m.GetGauge().GetValue() + m.GetCounter().GetValue()
+		}
+		return sum
 	}
+	require.Fail(w.t, "no such metric", name)
+	return 0
 }
 
 // after sleeps for d, and then until all goroutines wait.
@@ -284,4 +310,11 @@ func (w *world) failWith(err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.fails = err
+}
+
+// loseLists makes changes of the lists fail with err, or work again if that is nil.
+func (w *world) loseLists(err error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.loses = err
 }
