@@ -8,8 +8,8 @@
 // parses and relabels the labels of a series only once. The result depends only on the text and the Rules, never on
 // previous texts.
 //
-// Many sources send few samples each, and always the same series. For them a Pattern and a Column replace the Reader.
-// The Pattern reads the values of a text in which only the values have changed, and the Column represents the text's
+// Many sources send few samples each, and always the same series. For them a Scanner and a Column replace the Reader.
+// The Scanner reads the values of a text in which only the values have changed, and the Column represents the text's
 // series in a Batch.
 //
 // The behaviour is that of Prometheus' scrape package. A syntax error, an exceeded limit or an invalid name rejects the

@@ -1,33 +1,138 @@
 package exposition
 
 import (
-	"hash/maphash"
+	"bytes"
 	"math"
 	"math/bits"
 	"sync"
 
+	"github.com/prometheus/prometheus/model/textparse"
+
 	"github.com/barograph-db/barograph/ingest"
 )
 
-// Pattern is a hash of everything in a text except its values. It reads the values of a text if nothing else differs.
-// It needs about two bytes for each value:
+// Scanner finds the values of a text, and the hash of everything else, which is called its pattern. That is many times
+// faster than reading the text. So a caller that has read one text need not read another one with the same pattern:
 //
 //	# HELP a …⏎# TYPE a gauge⏎a{b="1"} 5⏎a{b="2"} 7⏎
-//	└──────────── lines[0] ──────────┘ └─ lines[1] ┘└ whatever is left
+//	└─────────── a piece ────────────┘ └ a piece ┘ └ the last piece
 //
-// A Pattern never changes.
+// A Scanner validates nothing. Its values are those of the samples if a Reader returns the same ones for that first text.
+type Scanner struct {
+	Hasher *ingest.Hasher
+	Parser textparse.ParserOptions
+	// MaxValues is the most values that a text may have.
+	MaxValues int
+}
+
+// maxNumberBytes is enough for the largest float without an exponent.
+const maxNumberBytes = 400
+
+// ScanText appends the values of a text in Prometheus' format to dst. ok is false if it has no pattern.
+func (s Scanner) ScanText(body []byte, dst []float64) (pattern uint64, values []float64, ok bool) {
+	if s.changesSeries() {
+		return 0, dst, false
+	}
+
+	limit, piece := len(dst)+s.MaxValues, 0
+	for at := 0; at < len(body); at++ {
+		n := bytes.IndexByte(body[at:], '\n')
+		if n < 0 {
+			return 0, dst, false
+		}
+		from := at
+		at += n
+		if n == 0 || body[from] == '#' {
+			continue
+		}
+
+		valueAt := from + bytes.LastIndexByte(body[from:at], ' ') + 1
+		if at-valueAt > maxNumberBytes {
+			return 0, dst, false
+		}
+		v, end, ok := number(body, valueAt)
+		if !ok || end != at || len(dst) == limit {
+			return 0, dst, false
+		}
+		pattern = s.mixPiece(pattern, body[piece:valueAt])
+		dst, piece = appendDoubling(dst, v), at+1
+	}
+	return s.mixPiece(pattern, body[piece:]), dst, true
+}
+
+// maxScannedMetricBytes limits the memory for the buckets of one metric. Thousands of them fit.
+const maxScannedMetricBytes = 64 << 10
+
+var protoScanners = sync.Pool{New: func() any { return &protoReader{rules: new(Rules), maxMetricBytes: maxScannedMetricBytes} }}
+
+// ScanProtobuf is ScanText for delimited messages. Native histograms and timestamps have no pattern.
+func (s Scanner) ScanProtobuf(body []byte, dst []float64) (pattern uint64, values []float64, ok bool) {
+	if s.changesSeries() {
+		return 0, dst, false
+	}
+	r := protoScanners.Get().(*protoReader)
+	defer protoScanners.Put(r)
+	r.hasher = s.Hasher
+	r.rules.Parser.IgnoreNativeHistograms = s.Parser.IgnoreNativeHistograms
+
+	before := len(dst)
+	ok = r.read(body, func() bool {
+		pattern = mix(pattern, r.headKey().sum())
+		return len(r.family.name) > 0
+	}, func() bool {
+		m := &r.metric
+		if m.native || m.time != 0 || len(dst)-before+len(m.floats) > s.MaxValues {
+			return false
+		}
+		pattern = mix(pattern, m.protoKey().sum())
+		for i := range m.floats {
+			dst = appendDoubling(dst, m.floats[i].value)
+		}
+		return true
+	})
+	return pattern, dst, ok
+}
+
+// changesSeries reports whether the parser makes other series of a text than those of its lines.
+func (s Scanner) changesSeries() bool {
+	return s.Parser.EnableTypeAndUnitLabels || s.Parser.ConvertClassicHistogramsToNHCB
+}
+
+func (s Scanner) mixPiece(pattern uint64, piece []byte) uint64 {
+	k := s.Hasher.Sum(piece)
+	return mix(pattern, k.Hi+bits.RotateLeft64(k.Lo, 32))
+}
+
+// appendDoubling is append, but leaves less garbage behind for a long slice.
+func appendDoubling(values []float64, v float64) []float64 {
+	if len(values) == cap(values) {
+		values = append(make([]float64, 0, max(2*len(values), 64)), values...)
+	}
+	return append(values, v)
+}
+
+// mix combines the hash of a piece with that of the pieces before it. No client can choose the piece's hash.
+func mix(sum, piece uint64) uint64 {
+	hi, lo := bits.Mul64(sum^piece, 0x9e3779b97f4a7c15)
+	return hi ^ lo
+}
+
+// sum returns a hash of the key, which is itself a hash with secret seeds.
+func (k protoKey) sum() uint64 { return mix(k.key.Hi, k.key.Lo) + uint64(k.samples) }
+
+// Pattern reads the values of a text if nothing else differs from an earlier one. It never changes.
+//
+// Deprecated: Use a Scanner, which also finds the right one among many patterns.
 type Pattern struct {
-	format  format
-	lines   []uint16 // for text formats: number of bytes before each value
-	values  int      // number of values
-	seed    maphash.Seed
-	sum     uint64 // hash of everything except the values, with the seed
-	hasher  *ingest.Hasher
-	classic bool // native histograms are ignored
+	scanner  Scanner
+	protobuf bool
+	sum      uint64
 }
 
 // Pattern returns the pattern of the last text. It returns nil if samples have timestamps, are native histograms or
 // were dropped, and if only Prometheus' parsers can read the text.
+//
+// Deprecated: Use a Scanner.
 func (r *Reader) Pattern() *Pattern {
 	t := &r.text
 	if t.format != promText && t.format != protoFormat || t.twice || r.gone || len(t.lines) != len(r.series) {
@@ -38,81 +143,32 @@ func (r *Reader) Pattern() *Pattern {
 			return nil
 		}
 	}
-	p := &Pattern{
-		format: t.format, values: len(t.lines), seed: maphash.MakeSeed(), hasher: r.hasher, classic: r.rules.Parser.IgnoreNativeHistograms,
-	}
-	if t.format == protoFormat {
+
+	p := &Pattern{scanner: Scanner{Hasher: r.hasher, Parser: r.rules.Parser, MaxValues: math.MaxInt32}, protobuf: t.format == protoFormat}
+	if p.protobuf {
 		for _, k := range t.keys {
 			p.sum = mix(p.sum, k.sum())
 		}
 		return p
 	}
-	p.lines = make([]uint16, len(t.lines))
-	from := 0
+	from := uint32(0)
 	for i := range t.lines {
-		to := int(t.lines[i].end)
-		if to-from > math.MaxUint16 {
-			return nil
-		}
-		p.lines[i] = uint16(to - from)
-		p.sum = mix(p.sum, maphash.Bytes(p.seed, t.bytes[from:to]))
-		from = to
+		p.sum = p.scanner.mixPiece(p.sum, t.bytes[from:t.lines[i].end])
+		from = t.lines[i].end
 	}
-	p.sum = mix(p.sum, maphash.Bytes(p.seed, t.bytes[from:]))
+	p.sum = p.scanner.mixPiece(p.sum, t.bytes[from:])
 	return p
 }
 
-// Bytes returns the size of the pattern in memory.
-func (p *Pattern) Bytes() int { return 2 * len(p.lines) }
-
-// mix combines the hash of a piece with that of the pieces before it. No client can choose the piece's hash.
-func mix(sum, piece uint64) uint64 {
-	hi, lo := bits.Mul64(sum^piece, 0x9e3779b97f4a7c15)
-	return hi ^ lo
-}
+// Bytes returns the memory that the pattern takes besides its fields, which is none.
+func (p *Pattern) Bytes() int { return 0 }
 
 // Read appends the values of a text to dst. ok is false if more than the values differs.
 func (p *Pattern) Read(body []byte, dst []float64) (values []float64, ok bool) {
-	if p.format == protoFormat {
-		return p.readProto(body, dst)
+	scan := p.scanner.ScanText
+	if p.protobuf {
+		scan = p.scanner.ScanProtobuf
 	}
-	sum, at := uint64(0), 0
-	for _, n := range p.lines {
-		to := at + int(n)
-		if to >= len(body) {
-			return dst, false
-		}
-		sum = mix(sum, maphash.Bytes(p.seed, body[at:to]))
-		v, end, ok := number(body, to)
-		if !ok || end >= len(body) || body[end] != '\n' {
-			return dst, false
-		}
-		dst, at = append(dst, v), end+1
-	}
-	return dst, mix(sum, maphash.Bytes(p.seed, body[at:])) == p.sum
+	sum, values, ok := scan(body, dst)
+	return values, ok && sum == p.sum
 }
-
-var protoReaders = sync.Pool{New: func() any { return &protoReader{rules: new(Rules)} }}
-
-func (p *Pattern) readProto(body []byte, dst []float64) (values []float64, ok bool) {
-	r := protoReaders.Get().(*protoReader)
-	defer protoReaders.Put(r)
-	r.hasher = p.hasher
-	r.rules.Parser.IgnoreNativeHistograms = p.classic
-	sum, before := uint64(0), len(dst)
-	ok = r.read(body, func() bool {
-		sum = mix(sum, r.headKey().sum())
-		return true
-	}, func() bool {
-		m := &r.metric
-		sum = mix(sum, m.protoKey().sum())
-		for i := range m.floats {
-			dst = append(dst, m.floats[i].value)
-		}
-		return !m.native && m.time == 0
-	})
-	return dst, ok && len(dst)-before == p.values && sum == p.sum
-}
-
-// sum returns a hash of the key, which is itself a hash with secret seeds.
-func (k protoKey) sum() uint64 { return mix(k.key.Hi, k.key.Lo) + uint64(k.samples) }

@@ -79,6 +79,8 @@ type protoReader struct {
 	family protoFamily
 	metric protoMetric
 	bounds []byte
+	// maxMetricBytes is the size of the largest message that it reads; 0: no limit.
+	maxMetricBytes int
 }
 
 // read calls head for each family with metrics, and each for each of its metrics. It stops when one returns false.
@@ -150,6 +152,9 @@ func (p *protoReader) readFamily(b []byte, head, each func() bool) bool {
 }
 
 func (p *protoReader) readMetric(b []byte) bool {
+	if p.maxMetricBytes > 0 && len(b) > p.maxMetricBytes {
+		return false
+	}
 	m, values := &p.metric, []byte(nil)
 	m.time, m.start, m.native, m.floats = 0, 0, false, m.floats[:0]
 	from, to, seen := 0, 0, false // labels
