@@ -6,7 +6,8 @@
 //	                    current ◄─ wait ──┤ └──────────── delay ◄────────────────────┘
 //	                    backlog ◄─────────┘
 //
-// Scrapes, pushes, rule results, forwarded writes and replication do not pass the Gate.
+// Scrapes, rule results, forwarded writes and replication do not pass the Gate. Pushes do only if they must be parsed in full
+// (EnterPush). They count as current, have a lane of their own for each user, and wait for up to ten seconds.
 //
 // # The delay
 //

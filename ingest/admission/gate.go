@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"sync"
@@ -108,7 +109,7 @@ func (g *Gate) tryEnter(samples int) bool {
 
 // wait returns nil once w is admitted, and otherwise an error with the reason ingest.Overloaded.
 func (g *Gate) wait(ctx context.Context, w *waiter) error {
-	began, limit := time.Now(), maxWait(ctx)
+	began, limit := time.Now(), cmp.Or(w.maxWait, maxWait(ctx))
 	g.enqueue(w)
 
 	timeout := time.NewTimer(limit)
@@ -116,6 +117,8 @@ func (g *Gate) wait(ctx context.Context, w *waiter) error {
 	var admitted, timedOut bool
 	select {
 	case admitted = <-w.verdict:
+	case <-w.urgent:
+		admitted = g.admitNow(w)
 	case <-timeout.C:
 		admitted, timedOut = g.withdraw(w), true
 	case <-ctx.Done():

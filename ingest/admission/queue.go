@@ -1,6 +1,9 @@
 package admission
 
-import "container/list"
+import (
+	"container/list"
+	"time"
+)
 
 // class is the priority of a request.
 type class uint8
@@ -21,8 +24,10 @@ type waiter struct {
 	class   class
 	user    string
 	samples int
-	element *list.Element // nil once it has left the queue
-	verdict chan bool     // capacity 1; true admits it
+	maxWait time.Duration   // 0: by its sender's timeout
+	urgent  <-chan struct{} // may be nil
+	element *list.Element   // nil once it has left the queue
+	verdict chan bool       // capacity 1; true admits it
 }
 
 // lane has the waiting requests of one user in one class, the oldest first.
