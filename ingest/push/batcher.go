@@ -62,36 +62,60 @@ const (
 
 var batches = sync.Pool{New: func() any { return new(exposition.Batch) }}
 
-// append stores what fill adds to a batch, and says what was refused of it. fill may be called twice.
-func (w *batcher) append(ctx context.Context, fill func(*exposition.Batch)) (ingest.Result, error) {
-	j, first := w.join(senderOf(ctx), fill)
-	if j == nil {
-		defer w.written()
-		return w.appendUnbatched(ctx, fill)
-	}
-	if first {
-		w.write(ctx, j)
-	}
-	<-j.done // Also for a client that has gone: the group's next samples must not overtake these.
-	if _, refused := j.result.Rejections.Worst(); refused || j.err != nil && !ingest.AsError(j.err).Reason.Passes() {
-		return w.appendUnbatched(ctx, fill) // Each push is told of its own samples. To store the others again changes nothing.
-	}
-	return ingest.Result{}, j.err
-}
+func getBatch() *exposition.Batch { return batches.Get().(*exposition.Batch) }
 
-func (w *batcher) appendUnbatched(ctx context.Context, fill func(*exposition.Batch)) (ingest.Result, error) {
-	b := batches.Get().(*exposition.Batch)
-	defer put(b)
-	fill(b)
-	return b.Append(ctx, w.appender)
-}
-
-// put keeps the memory of a batch for later, unless it has grown beyond what is usual.
-func put(b *exposition.Batch) {
+// putBatch keeps the memory of a batch for later, unless it has grown beyond what is usual.
+func putBatch(b *exposition.Batch) {
 	if b.Len() <= 2*maxBatchSamples {
 		b.Reset()
 		batches.Put(b)
 	}
+}
+
+// write is the part of one push in a batch.
+type write struct {
+	fill   func(*exposition.Batch) // may be called twice
+	result ingest.Result
+	err    error
+}
+
+// append stores writes of one user in their order, and sets their results.
+func (w *batcher) append(ctx context.Context, writes []write) {
+	all := write{fill: func(b *exposition.Batch) {
+		for i := range writes {
+			writes[i].fill(b)
+		}
+	}}
+	joined, first := w.join(senderOf(ctx), all.fill)
+	if joined == nil {
+		w.appendAlone(ctx, &all)
+		w.written()
+	} else {
+		if first {
+			w.write(ctx, joined)
+		}
+		<-joined.done // Also for a client that has gone: the group's next samples must not overtake these.
+		all.result, all.err = joined.result, joined.err
+	}
+
+	// Each push is told only of its own samples. Storing the others again changes nothing.
+	_, rejected := all.result.Rejections.Worst()
+	permanent := all.err != nil && !ingest.AsError(all.err).Reason.Passes()
+	mixed := joined != nil || len(writes) > 1
+	for i := range writes {
+		if mixed && (rejected || permanent) {
+			w.appendAlone(ctx, &writes[i])
+		} else {
+			writes[i].result, writes[i].err = all.result, all.err
+		}
+	}
+}
+
+func (w *batcher) appendAlone(ctx context.Context, one *write) {
+	b := getBatch()
+	defer putBatch(b)
+	one.fill(b)
+	one.result, one.err = b.Append(ctx, w.appender)
 }
 
 // join returns the batch that a push has become part of, and whether it is the first there, who has to write it. It returns nil if the push is

@@ -96,3 +96,25 @@ func BenchmarkFirstPush(b *testing.B) {
 	b.ReportMetric((float64(held())-float64(before))/float64(i)/102, "B/series")
 	runtime.KeepAlive(push)
 }
+
+// BenchmarkSharedGroup has processes with 500 series each push to one group.
+func BenchmarkSharedGroup(b *testing.B) {
+	const series = 500
+	for _, processes := range []int{1, 10, 100} {
+		b.Run(strconv.Itoa(processes), func(b *testing.B) {
+			push := benchGateway(b)
+			texts := make([][]byte, processes)
+			for i := range texts {
+				texts[i] = flinkText(series, i, 1)
+				push("/metrics/job/flink", texts[i])
+			}
+			b.ReportAllocs()
+			begin, i := cpuTime(), 0
+			for b.Loop() {
+				push("/metrics/job/flink", texts[i%processes])
+				i++
+			}
+			b.ReportMetric(float64(cpuTime()-begin)/float64(i)/series, "cpu-ns/sample")
+		})
+	}
+}

@@ -5,25 +5,24 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net/http"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	dto "github.com/prometheus/client_model/go"
-
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/internal/expose"
 	"github.com/barograph-db/barograph/storage/envelope"
 	"github.com/barograph-db/barograph/storage/scope"
-	"github.com/barograph-db/barograph/storage/series"
 )
 
 const (
 	// browseMethod asks a node for a page of its groups, or for the series of one.
 	browseMethod = "push.Browse"
+	// browseTimeout is the timeout for all nodes together.
+	browseTimeout = 10 * time.Second
 	// defaultPageGroups is the default size of a page of groups. maxPageItems is the most groups or series in a response.
 	defaultPageGroups = 100
 	maxPageItems      = 1000
@@ -44,48 +43,23 @@ type browseRequest struct {
 
 // browsed is the response of one node.
 type browsed struct {
-	Groups []groupSummary `json:"groups"`
+	Groups []expose.GroupSummary `json:"groups"`
 	// Total is the number of groups that match the search, and More is set if some of them follow the page.
 	Total int  `json:"total"`
 	More  bool `json:"more"`
 	// Series are the first ones of browseRequest.Group.
-	Series []seriesSummary `json:"series"`
+	Series []expose.SeriesSummary `json:"series"`
 }
 
-// size returns the approximate length of the texts in a response.
-func (b *browsed) size() (n int) {
+// bytes returns the memory for a response.
+func (b *browsed) bytes() (n int64) {
 	for _, g := range b.Groups {
-		n += exposedBytes + 2*len(g.Path)
+		n += g.Bytes()
 	}
 	for _, s := range b.Series {
-		n += exposedBytes + len(s.Help)
-		n += labelBytes(s.Labels) + labelBytes(s.Stored)
+		n += s.Bytes()
 	}
 	return n
-}
-
-func labelBytes(ls map[string]string) (n int) {
-	for name, value := range ls {
-		n += len(name) + len(value)
-	}
-	return n
-}
-
-type groupSummary struct {
-	Path        string            `json:"path"`
-	Labels      map[string]string `json:"labels"`
-	LastPush    time.Time         `json:"lastPush,omitzero"`
-	LastFailure time.Time         `json:"lastFailure,omitzero"`
-	Series      int               `json:"series"`
-}
-
-type seriesSummary struct {
-	Labels map[string]string `json:"labels"`
-	// Stored are the labels that queries see, if they differ from those that were pushed.
-	Stored map[string]string `json:"storedLabels,omitempty"`
-	Type   string            `json:"type"`
-	Help   string            `json:"help,omitempty"`
-	Value  string            `json:"value"`
 }
 
 // Browser serves the pushed groups of all nodes in pages, within the scope of the user.
@@ -108,10 +82,10 @@ func (b Browser) ServeGroups(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	page := struct {
-		Groups []groupSummary `json:"groups"`
-		Total  int            `json:"total"`
-		Next   string         `json:"next,omitempty"`
-	}{Groups: []groupSummary{}}
+		Groups []expose.GroupSummary `json:"groups"`
+		Total  int                   `json:"total"`
+		Next   string                `json:"next,omitempty"`
+	}{Groups: []expose.GroupSummary{}}
 	if b.Gateway == nil {
 		respond(w, page, "this node belongs to a standby, which accepts no pushes; the region itself lists the groups")
 		return
@@ -127,11 +101,11 @@ func (b Browser) ServeGroups(w http.ResponseWriter, r *http.Request) {
 		page.Groups, page.Total, more = append(page.Groups, p.Groups...), page.Total+p.Total, more || p.More
 	}
 	// While a group moves, two nodes list it, and the latest push counts.
-	slices.SortFunc(page.Groups, func(a, b groupSummary) int {
+	slices.SortFunc(page.Groups, func(a, b expose.GroupSummary) int {
 		return cmp.Or(cmp.Compare(a.Path, b.Path), b.LastPush.Compare(a.LastPush))
 	})
 	listed := len(page.Groups)
-	page.Groups = slices.CompactFunc(page.Groups, func(a, b groupSummary) bool { return a.Path == b.Path })
+	page.Groups = slices.CompactFunc(page.Groups, func(a, b expose.GroupSummary) bool { return a.Path == b.Path })
 	page.Total -= listed - len(page.Groups)
 	if len(page.Groups) > q.Limit || more && len(page.Groups) == q.Limit {
 		page.Groups, page.Next = page.Groups[:q.Limit], page.Groups[q.Limit-1].Path
@@ -170,9 +144,9 @@ func (b Browser) ServeSeries(w http.ResponseWriter, r *http.Request) {
 	case len(parts) > 0:
 		p := slices.MaxFunc(parts, func(a, b browsed) int { return a.Groups[0].LastPush.Compare(b.Groups[0].LastPush) })
 		respond(w, struct {
-			Series []seriesSummary `json:"series"`
-			Total  int             `json:"total"`
-		}{append([]seriesSummary{}, p.Series...), p.Groups[0].Series})
+			Series []expose.SeriesSummary `json:"series"`
+			Total  int                    `json:"total"`
+		}{append([]expose.SeriesSummary{}, p.Series...), p.Groups[0].Series})
 	case missing != nil:
 		respondError(w, http.StatusServiceUnavailable, "unavailable", missing)
 	default:
@@ -207,7 +181,7 @@ func respondError(w http.ResponseWriter, status int, errorType string, err error
 
 // gather returns the responses of all nodes. The error says that some are missing, and why, unless the user has a scope.
 func (b Browser) gather(ctx context.Context, q browseRequest) (parts []browsed, err error) {
-	ctx, cancel := context.WithTimeout(ctx, groupsTimeout)
+	ctx, cancel := context.WithTimeout(ctx, browseTimeout)
 	defer cancel()
 	q.Scope = groups.EncodeScope(scope.Of(ctx))
 	own, err := b.Gateway.browse(ctx, q)
@@ -219,7 +193,7 @@ func (b Browser) gather(ctx context.Context, q browseRequest) (parts []browsed, 
 	if b.Cluster != nil {
 		others, othersErr := peers.GatherJSON[browsed](ctx, b.Cluster.peers, browseMethod, q)
 		for i := range others {
-			if err := take(ctx, textCopies*others[i].size()); err != nil {
+			if err := take(ctx, others[i].bytes()); err != nil {
 				return nil, err
 			}
 		}
@@ -252,14 +226,12 @@ func (g *Gateway) browse(ctx context.Context, q browseRequest) (res browsed, err
 		return res, err
 	}
 	ctx, q.Limit = onBehalfOf(ctx, s), min(q.Limit, maxPageItems)
-	keys := []groups.Group{groups.Group(q.Group)}
-	g.mu.RLock()
-	if len(q.Group) == 0 {
-		keys = slices.Collect(maps.Keys(g.mu.groups))
-	} else if g.mu.groups[keys[0]] == nil {
-		keys = nil
+	var keys []groups.Group
+	if key := groups.Group(q.Group); key == "" {
+		keys = g.keys(s)
+	} else if g.find(key) != nil && keyWithin(key, s) {
+		keys = append(keys, key)
 	}
-	g.mu.RUnlock()
 
 	type candidate struct {
 		key  groups.Group
@@ -269,12 +241,12 @@ func (g *Gateway) browse(ctx context.Context, q browseRequest) (res browsed, err
 	var candidates []candidate
 	words, utf8Names := strings.Fields(strings.ToLower(q.Search)), g.settings.Load().UTF8Names
 	for _, key := range keys {
-		if s != nil && !keyWithin(key, s) || !hasWords(key, words) {
+		if !hasWords(key, words) {
 			continue
 		}
 		res.Total++
 		if path := key.Path(utf8Names); path > q.After {
-			if err := take(ctx, candidateBytes+len(path)); err != nil {
+			if err := take(ctx, int64(candidateBytes+len(path))); err != nil {
 				return res, err
 			}
 			candidates = append(candidates, candidate{key, path})
@@ -285,24 +257,20 @@ func (g *Gateway) browse(ctx context.Context, q browseRequest) (res browsed, err
 		if res.More = len(res.Groups) >= q.Limit; res.More {
 			break
 		}
-		res.Total-- // It may be gone, or have series outside the scope.
-		err = g.visit(ctx, c.key, func(one *group) error {
-			if one.empty() {
-				return nil
-			}
-			if err := take(ctx, textCopies*(exposedBytes+2*len(c.path))); err != nil {
-				return err
-			}
-			members := one.listedMembers()
-			res.Total++
-			res.Groups = append(res.Groups, groupSummary{
-				Path: c.path, Labels: maps.Collect(c.key.Labels), LastPush: timeOf(one.pushed), LastFailure: timeOf(one.failed), Series: len(members),
-			})
-			if len(q.Group) > 0 {
-				res.Series, err = summarizeSeries(ctx, members, q.Limit)
-			}
-			return err
-		})
+		snapshot, err := g.snapshot(ctx, c.key)
+		if err != nil {
+			return res, err
+		}
+		if snapshot == nil { // It is gone, or has series outside the scope.
+			res.Total--
+			continue
+		}
+
+		summary := expose.SummarizeGroup(snapshot, c.path)
+		res.Groups = append(res.Groups, summary)
+		if err = take(ctx, summary.Bytes()); err == nil && len(q.Group) > 0 {
+			res.Series, err = expose.SummarizeSeries(snapshot, q.Limit, taker(ctx))
+		}
 		if err != nil {
 			return res, err
 		}
@@ -317,52 +285,4 @@ func hasWords(key groups.Group, words []string) bool {
 	}
 	text := strings.ToLower(key.String())
 	return !slices.ContainsFunc(words, func(word string) bool { return !strings.Contains(text, word) })
-}
-
-// timeOf returns the zero time for 0.
-func timeOf(ms int64) time.Time {
-	if ms == 0 {
-		return time.Time{}
-	}
-	return time.UnixMilli(ms).UTC()
-}
-
-// listedMembers returns the series that clients have pushed to an open group.
-func (g *group) listedMembers() []*member {
-	return slices.DeleteFunc(slices.Clone(g.members), func(m *member) bool { return !m.shown() || m.family == successes || m.family == failures })
-}
-
-// summarizeSeries returns the first members by family. Those of one family keep their order, such as that of buckets.
-func summarizeSeries(ctx context.Context, members []*member, limit int) ([]seriesSummary, error) {
-	slices.SortStableFunc(members, func(a, b *member) int { return cmp.Compare(a.family.name(), b.family.name()) })
-	list := make([]seriesSummary, min(len(members), limit))
-	for i := range list {
-		m := members[i]
-		value, k := m.value, m.family.kind()
-		if err := takeExposed(ctx, members[i:i+1]); err != nil {
-			return nil, err
-		}
-		if m.native != nil {
-			value = m.native.float().Count
-		}
-		if k.typ == dto.MetricType_GAUGE_HISTOGRAM {
-			k.typ = dto.MetricType_HISTOGRAM
-		}
-		list[i] = seriesSummary{Labels: labelMap(m.pushed.Labels), Type: strings.ToLower(k.typ.String()), Help: k.help, Value: string(appendValue(nil, value))}
-		if m.series.Key != m.pushed.Key {
-			list[i].Stored = labelMap(m.series.Labels)
-			if err := take(ctx, textCopies*labelBytes(list[i].Stored)); err != nil {
-				return nil, err
-			}
-		}
-	}
-	return list, nil
-}
-
-func labelMap(ls series.Labels) map[string]string {
-	m := map[string]string{}
-	for name, value := range ls.All() {
-		m[string(name)] = string(value)
-	}
-	return m
 }

@@ -11,14 +11,14 @@ import (
 	"time"
 
 	"github.com/prometheus/common/model"
-	"github.com/prometheus/prometheus/model/labels"
-	"github.com/prometheus/prometheus/model/value"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/ingest/exposition"
 	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/internal/check"
+	"github.com/barograph-db/barograph/ingest/push/internal/group"
 	"github.com/barograph-db/barograph/storage/backoff"
 	"github.com/barograph-db/barograph/storage/scope"
 	"github.com/barograph-db/barograph/storage/series"
@@ -110,7 +110,7 @@ func (g *Gateway) Import(ctx context.Context, c *catalog.Catalog) ([]catalog.Out
 	}
 	ctx, release := g.accounted(ctx)
 	defer release()
-	g.admit(all, scope.Of(ctx))
+	g.admitImported(all, scope.Of(ctx))
 	at, whole := g.now(), len(catalog.MissingShards(c.Snapshots...)) > 0
 	if c.Time != 0 {
 		at = min(at, c.Time)
@@ -119,7 +119,7 @@ func (g *Gateway) Import(ctx context.Context, c *catalog.Catalog) ([]catalog.Out
 	if err != nil || !slices.ContainsFunc(all, imported.pending) {
 		return outcomes, err
 	}
-	if g.opts.Mine != nil && !backoff.Sleep(ctx, visibleAfter*time.Millisecond) { // Other nodes must find the samples.
+	if g.opts.Mine != nil && !backoff.Sleep(ctx, group.VisibleAfter*time.Millisecond) { // Other nodes must find the samples.
 		return outcomes, ctx.Err()
 	}
 	return outcomes, forPending(ctx, all, concurrentPuts, g.enlist)
@@ -141,13 +141,11 @@ func forPending(ctx context.Context, all []imported, limit int, do func(context.
 	return tasks.Wait()
 }
 
-// admit skips the groups that exist, and rejects those that are invalid or exceed a limit. The limit on groups applies to each
+// admitImported skips the groups that exist, and rejects those that are invalid or exceed a limit. The limit on groups applies to each
 // owner; in a cluster, this node's share stands for those of the others.
-func (g *Gateway) admit(all []imported, sc *scope.Scope) {
+func (g *Gateway) admitImported(all []imported, sc *scope.Scope) {
 	s, size := g.settings.Load(), g.opts.Lists.Bytes()
-	g.mu.RLock()
-	own := len(g.mu.groups)
-	g.mu.RUnlock()
+	own := g.count()
 	seen := make(map[groups.Group]bool, len(all))
 	for _, one := range all {
 		if one.Rejected = checkKey(one.Key, sc); one.Rejected != nil { // The user must not learn whether it exists.
@@ -160,8 +158,7 @@ func (g *Gateway) admit(all []imported, sc *scope.Scope) {
 		case err != nil:
 			one.Rejected = err
 		case own >= s.MaxGroups:
-			g.metrics.refused[tooManyGroups].Inc()
-			one.Rejected = ingest.Errorf(ingest.TooManyPushGroups, "barograph.push.max_groups is %d", s.MaxGroups)
+			one.Rejected = g.refuseGroups()
 		case grown > g.maxBytes():
 			one.Rejected = g.refuseBytes(grown)
 		default:
@@ -179,16 +176,12 @@ func (g *Gateway) admit(all []imported, sc *scope.Scope) {
 // checkImported rejects a group that no push could have made.
 func (g *Gateway) checkImported(one catalog.PushedGroup) error {
 	s, limits := g.settings.Load(), g.opts.Intake.Limits().LabelLimits()
-	if err := checkGroup(one.Key, limits); err != nil {
+	if err := check.Key(one.Key, limits); err != nil {
 		return err
-	}
-	scheme := model.LegacyValidation
-	if s.UTF8Names {
-		scheme = model.UTF8Validation
 	}
 	values := map[string]string{}
 	for name, value := range one.Key.Labels {
-		if !scheme.IsValidLabelName(name) || strings.HasPrefix(name, model.ReservedLabelPrefix) {
+		if !s.names().IsValidLabelName(name) || strings.HasPrefix(name, model.ReservedLabelPrefix) {
 			return ingest.Errorf(ingest.BadPushPath, "%.200q can't be the name of a label", name)
 		}
 		values[name] = value
@@ -200,9 +193,9 @@ func (g *Gateway) checkImported(one catalog.PushedGroup) error {
 	if err != nil {
 		return err
 	}
-	if n := len(list.Stay) - ownSeriesCount; n > s.MaxSeries {
+	if n := len(list.Stay) - check.OwnSeries; n > s.MaxSeries {
 		g.metrics.refused[tooManySeries].Inc()
-		return tooLarge(n, s.MaxSeries)
+		return check.TooLarge(n, s.MaxSeries)
 	}
 	return nil
 }
@@ -214,10 +207,10 @@ func (g *Gateway) revive(ctx context.Context, one *imported, at int64, whole boo
 	if err != nil {
 		return err
 	}
-	held := newGroup(one.Key, g.hasher, newView(nil))
-	if held.scope = scope.Of(ctx); held.scope == nil {
+	saved := group.Saved{List: groups.List{Stay: list.Stay}, Scope: scope.Of(ctx)}
+	if saved.Scope == nil {
 		var size int64
-		if held.scope, size, one.Rejected = g.scopes.decodeNew(list.Scope); one.Rejected != nil {
+		if saved.Scope, size, one.Rejected = g.scopes.decodeNew(list.Scope); one.Rejected != nil {
 			return nil
 		}
 		if err := take(ctx, size); err != nil { // Each group may have a scope of its own.
@@ -227,10 +220,11 @@ func (g *Gateway) revive(ctx context.Context, one *imported, at int64, whole boo
 			one.Rejected = err
 			return nil
 		}
-		if held.scope != nil {
-			ctx = onBehalfOf(ctx, held.scope)
+		if saved.Scope != nil {
+			ctx = onBehalfOf(ctx, saved.Scope)
 		}
 	}
+
 	found, err := g.lastValues(ctx, list, at)
 	switch {
 	case err != nil && (ctx.Err() != nil || g.opts.Temporary == nil || g.opts.Temporary(err)):
@@ -245,38 +239,40 @@ func (g *Gateway) revive(ctx context.Context, one *imported, at int64, whole boo
 		one.Rejected = errors.New("none of its series has samples here; they were not imported, or are older than the retention")
 		return nil
 	}
-	for _, s := range found {
-		held.restore(s, 0, nil)
-	}
-	if held.pushed == 0 && held.failed == 0 { // Relabelling drops their series.
-		held.pushed = held.newest
-	}
-	now, ttl := g.now(), g.settings.Load().ttl(one.Key.Job())
-	t := held.time(now, int64(g.every()))
-	former := held.relabel(g.view.Load())
-	if len(held.members) == 0 || ttl > 0 && now-max(held.pushed, held.failed) >= ttl || g.opts.Lists.Get(one.Key) != nil {
+	saved.Samples = found
+	return g.storeImported(ctx, one, saved)
+}
+
+// storeImported stores the values of an imported group under this gateway's view.
+func (g *Gateway) storeImported(ctx context.Context, one *imported, saved group.Saved) error {
+	// It is not one of the gateway's groups until its owner loads it.
+	revived := group.New(&group.Options{Hasher: g.groupOpts.Hasher, Overlaps: group.NewOverlaps()}, one.Key, group.NewView(nil), nil)
+	at := g.timing(one.Key, g.now())
+	revived.Load(saved, at)
+	t, ended := revived.Timestamp(at.Now, at.Every), revived.Retarget(g.view.Load(), at.Now)
+	one.List = revived.List()
+	if one.List == nil || revived.Expired(at) || g.opts.Lists.Get(one.Key) != nil {
 		one.Skipped = true
 		return nil
 	}
-	res, err := g.batcher.append(ctx, func(b *exposition.Batch) {
-		held.again(b, t)
-		for _, s := range former {
-			if now-held.newest < catchUp { // Otherwise queries no longer see it.
-				b.AddEnd(s, t)
-			}
+
+	writes := []write{{fill: func(b *exposition.Batch) {
+		revived.AddRepeat(b, t)
+		for _, s := range ended {
+			b.AddEnd(s, t)
 		}
-	})
-	if worst, ok := res.Rejections.Worst(); err == nil && ok && worst.Reason.Class() != ingest.Dropped {
-		err = &ingest.Error{Reason: worst.Reason, Err: errors.New(worst.First)}
+	}}}
+	g.batcher.append(ctx, writes)
+	if worst, ok := writes[0].result.Rejections.Worst(); writes[0].err == nil && ok && worst.Reason.Class() != ingest.Dropped {
+		return &ingest.Error{Reason: worst.Reason, Err: errors.New(worst.First)}
 	}
-	one.List = held.listed()
-	return err
+	return writes[0].err
 }
 
 // lastValues returns the newest sample of each series that continues, looking back from at. It skips stale markers: the group
 // may have been deleted since then.
-func (g *Gateway) lastValues(ctx context.Context, l groups.List, at int64) (map[series.Fingerprint]Last, error) {
-	found := make(map[series.Fingerprint]Last, len(l.Stay))
+func (g *Gateway) lastValues(ctx context.Context, l groups.List, at int64) (map[series.Fingerprint]group.Sample, error) {
+	found := make(map[series.Fingerprint]group.Sample, len(l.Stay))
 	for _, window := range windows {
 		maxt := g.now() + int64(g.every())
 		for i := 0; i <= maxMarkers && maxt != math.MinInt64 && len(found) < len(l.Stay); i++ {
@@ -286,10 +282,10 @@ func (g *Gateway) lastValues(ctx context.Context, l groups.List, at int64) (map[
 				_, wanted := slices.BinarySearch(l.Stay, fp)
 				switch _, known := found[fp]; {
 				case known || !wanted || !scope.Of(ctx).Contains(s.Labels.Get):
-				case s.H == nil && s.FH == nil && value.IsStaleNaN(s.V):
+				case group.Sample(s).Stale():
 					next = max(next, s.T-1)
 				default:
-					found[fp] = s
+					found[fp] = group.Sample(s)
 				}
 			})
 			if err != nil {
@@ -304,63 +300,17 @@ func (g *Gateway) lastValues(ctx context.Context, l groups.List, at int64) (map[
 	return found, nil
 }
 
-// relabel gives the members of a group from another cluster the labels of a view, and returns the series that they had before.
-//
-// The other cluster's view is unknown. But push_time_seconds is pushed with just the labels of the group, so any other labels
-// that it is stored with are those of that cluster's target.
-func (g *group) relabel(v *view) (former []*exposition.Series) {
-	i := slices.IndexFunc(g.members, func(m *member) bool { return m.family == successes })
-	keeps := func(v *view) bool {
-		return v.keeps(g.hasher, named(g.hasher, pushTime, g.key), g.members[i].series, g.scope)
-	}
-	if i < 0 || keeps(v) || keeps(v.with(nil)) {
-		return nil
-	}
-	v = v.with(nil) // A restore is not relabeled.
-	target, before := g.members[i].series.Labels, g.members
-	g.members = nil
-	kept := make(map[ingest.Key]bool, len(before))
-	for _, m := range before {
-		former = append(former, m.series)
-		s, err := exposition.NewSeries(g.hasher, asPushed(m.series.Labels, target, g.key))
-		if err == nil {
-			s, err = v.stored(g.hasher, s, g.scope)
-		}
-		if err == nil && s != nil && !kept[s.Key] {
-			m.series, kept[s.Key], g.members = s, true, append(g.members, m)
-		}
-	}
-	return slices.DeleteFunc(former, func(s *exposition.Series) bool { return kept[s.Key] })
-}
-
-// asPushed removes the labels of a target from a stored series, and restores those that the target had displaced.
-func asPushed(stored, target series.Labels, key groups.Group) labels.Labels {
-	scratch := labels.NewScratchBuilder(16)
-	own := stored.Labels(&scratch)
-	b := labels.NewBuilder(own)
-	for n, v := range target.All() {
-		name, value := string(n), string(v)
-		if name != model.MetricNameLabel && own.Get(name) == value && string(series.Labels(key).Get(name)) != value {
-			b.Set(name, own.Get(model.ExportedLabelPrefix+name)).Del(model.ExportedLabelPrefix + name)
-		}
-	}
-	for name, value := range key.Labels {
-		b.Set(name, value)
-	}
-	return b.Labels()
-}
-
 // enlist saves the list of an imported group, unless the group has been pushed meanwhile.
 func (g *Gateway) enlist(ctx context.Context, one *imported) error {
 	if g.opts.Lists.Get(one.Key) != nil {
 		one.Skipped = true
 		return nil
 	}
-	if err := g.put(ctx, one.Key, one.List); err != nil {
+	if err := g.putList(ctx, one.Key, one.List); err != nil {
 		return err
 	}
 	if mine, agreed := g.mine(one.Key.Hash()); mine && agreed {
-		g.adoptGroup(one.Key, one.List)
+		g.findOrAdd(one.Key, math.MaxInt)
 	}
 	return nil
 }

@@ -13,6 +13,8 @@ import (
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/internal/expose"
+	"github.com/barograph-db/barograph/ingest/push/internal/forward"
 	"github.com/barograph-db/barograph/ingest/share"
 	"github.com/barograph-db/barograph/ingest/share/lists"
 	"github.com/barograph-db/barograph/storage/backoff"
@@ -22,13 +24,11 @@ import (
 const (
 	// groupsMethod asks a node for the metrics or the list of its groups.
 	groupsMethod = "push.Part"
-	// groupsTimeout is the timeout for all nodes together.
-	groupsTimeout = 10 * time.Second
+	// groupsTimeout is the timeout for a live node, which may have to load millions of series.
+	groupsTimeout = time.Minute
 	// transferInterval is the time between two attempts to transfer a group to the cluster.
 	transferInterval = 10 * time.Second
 )
-
-var errNotAccepting = &rpc.Error{Code: rpc.Unavailable, Text: "this node takes no pushes yet"}
 
 // Cluster is the cluster half of a Gateway. It forwards each push to the owner of its group, replicates the lists of series,
 // and collects the groups of all nodes.
@@ -36,15 +36,14 @@ type Cluster struct {
 	peers   peers.Peers
 	sharing *share.Sharing
 	lists   replicatedLists
-	// isolated reports whether writes would reach only this node, and so miss their quorum.
-	isolated func() bool
-	gateway  atomic.Pointer[Gateway] // nil until the node accepts pushes
+	router  *forward.Router
+	gateway atomic.Pointer[Gateway] // nil until the node accepts pushes
 }
 
-// NewCluster registers the methods for other nodes. They fail until Accept is called.
+// NewCluster registers the methods for other nodes. They fail until Accept is called. isolated reports whether writes would reach only
+// this node, and so miss their quorum.
 func NewCluster(p peers.Peers, sharing *share.Sharing, state *lists.State, isolated func() bool) *Cluster {
-	c := &Cluster{peers: p, sharing: sharing, lists: newReplicatedLists(p, state), isolated: isolated}
-	p.Handle(rpc.Method{Name: forwardMethod, Class: rpc.Bulk, MaxMessage: maxResponseBytes}, c.serveForwarded)
+	c := &Cluster{peers: p, sharing: sharing, lists: newReplicatedLists(p, state), router: forward.NewRouter(p, sharing, isolated)}
 	p.Handle(rpc.Method{Name: groupsMethod, Class: rpc.Bulk}, c.serveGroups)
 	p.Handle(rpc.Method{Name: browseMethod, Class: rpc.Bulk, MaxMessage: maxPageBytes}, peers.ServeJSON(c.serveBrowse))
 	return c
@@ -54,7 +53,7 @@ func NewCluster(p peers.Peers, sharing *share.Sharing, state *lists.State, isola
 func (c *Cluster) Configure(opts *Options) {
 	opts.Lists = c.lists
 	opts.clusterMaxBytes = c.lists.lists.MaxBytes
-	opts.Mine, opts.Confirm, opts.Others = c.sharing.OwnsGroup, c.sharing.Fence().Confirm, c.otherGroups
+	opts.Mine, opts.Confirm, opts.otherParts = c.sharing.OwnsGroup, c.sharing.Fence().Confirm, c.otherGroups
 }
 
 // Lists returns the replicated lists of series.
@@ -63,8 +62,15 @@ func (c *Cluster) Lists() groups.Lists { return c.lists }
 // Accept gives g this node's share of the groups, and returns the handler for the pushes of clients.
 func (c *Cluster) Accept(g *Gateway) http.Handler {
 	c.gateway.Store(g)
+	c.router.Accept(forward.Gateway{Handler: Detached(g), Intake: g.opts.Intake, GroupHash: g.groupHash, DecodeScope: g.scopes.decode})
 	c.sharing.KeepGroups()
-	return http.HandlerFunc(c.route)
+	return c.router
+}
+
+// groupHash implements forward.Gateway.GroupHash.
+func (g *Gateway) groupHash(r *http.Request) (uint64, bool) {
+	key, err := g.groupOf(r.URL.Path, scope.Of(r.Context()))
+	return key.Hash(), err == nil
 }
 
 // Transfer moves the groups that the node had while it was standalone to the cluster. It retries until ctx ends.
@@ -90,10 +96,8 @@ func (c *Cluster) Transfer(ctx context.Context, file *groups.File) {
 }
 
 // otherGroups returns the result of Gateway.Part on each of the other keepers.
-func (c *Cluster) otherGroups(ctx context.Context, api bool) (parts [][]byte, err error) {
-	ctx, cancel := context.WithTimeout(ctx, groupsTimeout)
-	defer cancel()
-	for _, r := range peers.AskAll(ctx, share.OtherIDs(c.sharing.Keepers(), c.peers.Self()), func(ctx context.Context, id placement.NodeID) ([]byte, error) {
+func (c *Cluster) otherGroups(ctx context.Context, api bool) (parts []*expose.Spool, err error) {
+	for _, r := range peers.AskAll(ctx, share.OtherIDs(c.sharing.Keepers(), c.peers.Self()), func(ctx context.Context, id placement.NodeID) (*expose.Spool, error) {
 		return c.fetchGroups(ctx, id, api)
 	}) {
 		if r.Value != nil {
@@ -106,7 +110,9 @@ func (c *Cluster) otherGroups(ctx context.Context, api bool) (parts [][]byte, er
 	return parts, err
 }
 
-func (c *Cluster) fetchGroups(ctx context.Context, from placement.NodeID, api bool) ([]byte, error) {
+func (c *Cluster) fetchGroups(ctx context.Context, from placement.NodeID, api bool) (*expose.Spool, error) {
+	ctx, cancel := forward.WhileAlive(ctx, c.peers, from, groupsTimeout)
+	defer cancel()
 	stream, err := c.peers.Open(ctx, from, groupsMethod)
 	if err != nil {
 		return nil, err
@@ -119,13 +125,15 @@ func (c *Cluster) fetchGroups(ctx context.Context, from placement.NodeID, api bo
 	if err := errors.Join(stream.Send(append([]byte{format}, groups.EncodeScope(scope.Of(ctx))...)), stream.CloseSend()); err != nil {
 		return nil, err
 	}
-	return io.ReadAll(accountedReader{&streamBody{stream: stream}, ctx})
+	part := expose.NewSpool(taker(ctx))
+	_, err = io.Copy(part, forward.NewReader(stream))
+	return part, err
 }
 
 func (c *Cluster) serveGroups(ctx context.Context, _ rpc.Identity, stream rpc.Stream) error {
 	g := c.gateway.Load()
 	if g == nil {
-		return errNotAccepting
+		return forward.ErrNotAccepting
 	}
 	request, err := stream.Recv(nil) // The format, and then the user's scope, if any.
 	if err != nil {
@@ -137,9 +145,5 @@ func (c *Cluster) serveGroups(ctx context.Context, _ rpc.Identity, stream rpc.St
 	}
 	ctx, release := g.accounted(ctx)
 	defer release()
-	text, err := g.Part(onBehalfOf(ctx, s), len(request) > 0 && request[0] == 1)
-	if err != nil {
-		return err
-	}
-	return sendBody(stream, text)
+	return g.writePart(onBehalfOf(ctx, s), forward.Writer{Stream: stream}, len(request) > 0 && request[0] == 1)
 }

@@ -1,65 +1,65 @@
 // Package push takes the place of a Pushgateway: jobs that do not live long enough to be scraped push what they would expose, and it is
 // stored as if somebody had scraped it ever since.
 //
-//	PUT /metrics/job/backup ──► group ──► exposition ──► ingest.Appender      at once, under the time at which it came
+//	PUT /metrics/job/backup ──► group ──► ingest.Appender      at once, under the time at which it came
 //	                              │
 //	                              └─ idle for an interval: the same values again, each interval, until it is replaced, deleted or too old
 //
+// This package does the I/O and the waiting. The decisions are in its internal packages, which import each other only in this order:
+//
+//	check    whether a body is acceptable
+//	group    the states of a group, its members, shapes and overlaps, and what is stored for it
+//	expose   responses that show snapshots of groups
+//	forward  how a push reaches the owner of its group; it imports none of the others
+//
 // # What a push makes of its group
 //
-//	series of the push       go on
-//	series it leaves out     end one interval later, unless they are pushed until then: so several processes may share a group
+//	series of the push       continue
+//	series it leaves out     end one interval later, unless they are pushed until then
+//	... once one is back     several processes share the group, and such series end after two intervals
 //	a group that is deleted  ends at once
 //
 // PUT leaves out all others, POST those of the metrics that it has. A series ends with a stale marker; a value under the same timestamp beats it.
 //
-// # What is refused
+// # The path of a push
 //
-// What a Pushgateway refuses (check.go asks the same libraries), but for one thing: metrics need only fit those of their own group, so that
-// nobody's push can keep others from pushing. These libraries cost more than all the rest. So a text whose series are those of one that
-// passed is not checked again (reading.go), and they see nothing of a new one that is certainly right (outline.go).
+//	scan ──► queue of the group ──► admission gate ──► stage ──► store ──► commit ──► save the list ──► respond
+//	                                └ only with an unknown pattern
 //
-// # Pushes that are alike
+// The queue (queue.go) has the pushes and deletions of a group in the order of their arrival, in which they take effect. A push that
+// waits at the gate does not hold its group, and is admitted at once if a request behind it need not wait. Whichever goroutine holds
+// the group stores all pushes that are ready (push.go), with one write of the list. The list is saved after the samples, so it never
+// describes a push that has failed. The samples of different groups share a write too (batcher.go).
 //
-// Most pushes differ from the one before in their values alone. Their group is packed (packed.go): no more is kept than it takes to tell that a push
-// is like the last, to read its values, and to store them. All else is compressed until the group is opened, for a push that differs or for
-// who asks what there is. All other pushes take turns (parsegate.go).
+// # After a restart
 //
-// Samples are written to storage together with those of other pushes (batcher.go): while many come, each waits up to 50 ms for others to share a
-// sync of the disk.
-//
-// # Labels
-//
-// Series are stored as a Prometheus would store them that scrapes the push port. If the configuration has such a job, its target's labels and its
-// relabelling apply (view). GET /metrics of the push port shows what was pushed, under the timestamps under which it is stored: who
-// scrapes it and writes the same labels here changes nothing.
-// PortTarget finds that job, and saves its target with the lists so that it applies on all nodes and after restarts.
-//
-// # A series in several groups
-//
-// Only the group that pushed such a series last repeats it, and it ends with its last group (overlap.go). A node knows
-// this only of its own groups.
-//
-// # Users with a scope
-//
-// The forced labels of a scope join the grouping key before the owner is chosen, so equal URLs of two users name different
-// groups. A user may push to, delete or list a group only if all of its series are in the scope (scope.go).
-//
-// A group has the scope of its last push, which is saved with its list. So after any restart or change of the view, the group
-// is still repeated within that scope, without the user's configuration. quota.go keeps one scope from using up the limits.
+// A list of each group's series is on disk (groups.Lists), written when the set changes, before the push that changes it is answered.
+// Their labels and values are read from storage (load.go) only when they are needed. A push that has all listed series needs none of
+// them, and Run gives each group an interval to get such a push.
 //
 // # In a cluster
 //
 // Cluster forwards each push to the owner of its group (package share), and has Raft replicate the lists of series.
 //
 // Any node may accept a push or a DELETE while owners change, so what a node has in memory may be outdated. Run repeats and
-// ends nothing before Options.Confirm has confirmed the node's groups. If another node may have changed them, they are
-// reloaded from storage, as after a restart. So is a group whose push has missed its quorum (unconfirmed.go).
+// ends nothing before Options.Confirm has confirmed the node's groups. If another node may have changed them, a new epoch begins, in
+// which all groups are outdated until they are loaded or covered, as after a restart. So is a group whose push has missed its quorum.
 //
-// # After a restart
+// # Labels
 //
-// A list of each group's series is on disk (groups.Lists), written when the set changes, before the push that changes it is answered. Their values and
-// labels are read from storage (restore.go) when the group is next due or pushed.
+// Series are stored as a Prometheus would store them that scrapes the push port. If the configuration has such a job, its target's labels and its
+// relabeling apply (group.View). PortTarget finds that job, and saves its target with the lists so that it applies on all nodes and after restarts.
+//
+// GET /metrics of the push port shows scrapers the timestamps under which samples are stored. So a Prometheus that scrapes it, and
+// writes the same labels back here, changes nothing.
+//
+// # Users with a scope
+//
+// The forced labels of a scope join the grouping key before the owner is chosen, so equal URLs of two users name different
+// groups. A user may push to, delete or list a group only if all of its series are in the scope.
+//
+// A group has the scope of its last push, which is saved with its list. So after any restart or change of the view, the group
+// is still repeated within that scope, without the user's configuration. quota.go keeps one scope from using up the limits.
 //
 // # In backups, snapshots and standbys
 //
@@ -69,9 +69,11 @@
 // Repeats lie on a grid of timestamps that pushes avoid. Package merge relies on that when two sites have both repeated a group,
 // and pauses the repeats while it corrects them (pause.go).
 //
-// # Who holds what
+// # Locks
 //
-// Gateway.mu guards which groups there are, due.mu when they are looked at; both are held for moments. group.turn is held while samples of
-// the group are stored, so that these come in the order of their timestamps; Run holds it of many groups at one time, and takes
-// none that is held. Order: group.turn, then the parseGate, then Gateway.mu, then due.mu or overlaps.mu.
+// entry.turn is held while a group is used, also while its samples are stored, so that these come in the order of their timestamps.
+// Run holds it for many groups at a time, and waits for none. failureTimes.mu is held while storage is read. All other locks are held
+// only for moments. The order is:
+//
+//	entry.turn or Gateway.revision, then failureTimes.mu or quotas.mu, then Gateway.mu, then any one of the others
 package push

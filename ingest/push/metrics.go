@@ -64,10 +64,10 @@ func newMetrics(reg prometheus.Registerer, g *Gateway) *metrics {
 	f.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "barograph_push_overlapping_series",
 		Help: "Series that are in more than one of the node's pushed groups. Only the newest push of each is stored again.",
-	}, func() float64 { return float64(g.overlaps.count()) })
+	}, func() float64 { return float64(g.groupOpts.Overlaps.Count()) })
 	f.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "barograph_push_waiting_requests",
-		Help: "Pushes of new or changed groups that are waiting for their turn.",
-	}, func() float64 { return float64(g.parsing.waiting.Load()) })
+		Help: "Pushes of new or changed groups that are waiting for admission.",
+	}, func() float64 { return float64(g.waiting.Load()) })
 	return m
 }

@@ -9,12 +9,15 @@ import (
 
 	"github.com/grafana/regexp"
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/histogram"
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/barograph-db/barograph/ingest"
+	"github.com/barograph-db/barograph/ingest/admission"
 	"github.com/barograph-db/barograph/ingest/intake"
 	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/internal/expose"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -25,6 +28,8 @@ type Options struct {
 	// Intake reads bodies; the clock is that of its limits.
 	Intake *intake.Intake
 	Lists  groups.Lists
+	// Gate admits the pushes that must be parsed in full. Nil: none waits.
+	Gate *admission.Gate
 	// Select calls each for all series of storage that have these labels and samples between the times, both inclusive, with the
 	// newest of these.
 	Select func(ctx context.Context, mint, maxt int64, common series.Labels, each func(Last)) error
@@ -45,7 +50,11 @@ type Options struct {
 	// are reloaded when the revision has changed. It may be nil.
 	Paused func() (paused bool, revision uint64)
 	// Others returns what Part does on the other nodes. Nil: there are none.
+	//
+	// Deprecated: It needs the memory for all their texts. Use Cluster.Configure.
 	Others func(ctx context.Context, api bool) ([][]byte, error)
+	// otherParts is Others, with compressed results.
+	otherParts func(ctx context.Context, api bool) ([]*expose.Spool, error)
 	// RegexLimits apply to the scopes of groups, which may come from a catalog.
 	RegexLimits series.RegexLimits
 	// Account opens the account for a response that lists groups, or for the scopes of an import. By default there is no limit.
@@ -59,6 +68,28 @@ type Options struct {
 
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
+}
+
+func (o *Options) ensureDefaults() {
+	if o.Logger == nil {
+		o.Logger = slog.New(slog.DiscardHandler)
+	}
+	if o.otherParts != nil {
+		return
+	}
+	others := o.Others
+	o.otherParts = func(ctx context.Context, api bool) (parts []*expose.Spool, err error) {
+		if others == nil {
+			return nil, nil
+		}
+		texts, err := others(ctx, api)
+		for _, text := range texts {
+			part := expose.NewSpool(taker(ctx))
+			_, writeErr := part.Write(text)
+			parts, err = append(parts, part), errors.Join(err, writeErr)
+		}
+		return parts, err
+	}
 }
 
 // Last is the newest sample of a series.
@@ -138,6 +169,14 @@ func (s *Settings) Validate() error {
 		}
 	}
 	return nil
+}
+
+// names says which names of metrics and labels are valid.
+func (s *Settings) names() model.ValidationScheme {
+	if s.UTF8Names {
+		return model.UTF8Validation
+	}
+	return model.LegacyValidation
 }
 
 // Expires reports whether the groups of a job have a TTL. The settings must have been validated.

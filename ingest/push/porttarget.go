@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/internal/group"
 	"github.com/barograph-db/barograph/ingest/scrape/job"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -216,7 +217,7 @@ func position(jobs []*job.Config, t *job.Target) int {
 // encodeTarget encodes what a view needs of a target. The result is a valid list without series, which older releases
 // leave alone.
 func encodeTarget(t *job.Target) []byte {
-	b := labels.NewBuilder(newView(t).target.Public)
+	b := labels.NewBuilder(group.NewView(t).TargetLabels())
 	b.Set(jobNameLabel, t.Config.JobName)
 	b.Set(nativeHistogramsLabel, strconv.FormatBool(t.NativeHistograms))
 	b.Set(classicHistogramsLabel, strconv.FormatBool(t.ClassicHistograms))

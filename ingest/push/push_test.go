@@ -69,13 +69,13 @@ func TestProcessesShareAGroup(t *testing.T) {
 			require.Equal(t, 200, w.push("PUT", backup, fmt.Sprintf("# TYPE a counter\na{host=\"2\"} %d\n", i)))
 			w.after(4 * time.Second)
 		}
-		for range 3 { // One process has ended.
+		for range 4 { // One process has ended.
 			require.Equal(t, 200, w.push("PUT", backup, "# TYPE a counter\na{host=\"2\"} 9\n"))
 			w.after(5 * time.Second)
 		}
 		require.Equal(t, strings.TrimSpace(`
-{__name__="a", host="1", instance="db1", job="backup"} 0:0 5:1 10:2 15:3 20:4 31:x
-{__name__="a", host="2", instance="db1", job="backup"} 1:0 6:1 11:2 16:3 21:4 25:9 30:9 35:9`), w.show(`"a"`))
+{__name__="a", host="1", instance="db1", job="backup"} 0:0 5:1 10:2 15:3 20:4 41:x
+{__name__="a", host="2", instance="db1", job="backup"} 1:0 6:1 11:2 16:3 21:4 25:9 30:9 35:9 40:9`), w.show(`"a"`))
 		require.Equal(t, 1, len(w.lists()))
 	})
 }

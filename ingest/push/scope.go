@@ -2,20 +2,16 @@ package push
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"sync"
 
 	"github.com/prometheus/common/model"
 
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/internal/check"
 	"github.com/barograph-db/barograph/storage/scope"
 	"github.com/barograph-db/barograph/storage/series"
 )
-
-// errForeignSeries names no series, since the user may not see them.
-var errForeignSeries = &ingest.Error{Reason: ingest.OutOfScope, Err: errors.New("the group has series that the user may not change")}
 
 // groupOf returns the group that the path of a request names for a user with a scope.
 func (g *Gateway) groupOf(path string, s *scope.Scope) (groups.Group, error) {
@@ -31,7 +27,7 @@ func (g *Gateway) groupOf(path string, s *scope.Scope) (groups.Group, error) {
 
 // keyWithin reports whether a group's own series, which have only the labels of its key, are in a scope.
 func keyWithin(key groups.Group, s *scope.Scope) bool {
-	return s.Contains(ownLabels(key, pushTime)) && s.Contains(ownLabels(key, failureTime))
+	return s == nil || s.Contains(ownLabels(key, check.PushTime)) && s.Contains(ownLabels(key, check.FailureTime))
 }
 
 func ownLabels(key groups.Group, metric string) func(string) string {
@@ -45,47 +41,10 @@ func ownLabels(key groups.Group, metric string) func(string) string {
 
 // checkKey returns an error unless keyWithin holds.
 func checkKey(key groups.Group, s *scope.Scope) error {
-	if s == nil || keyWithin(key, s) {
+	if keyWithin(key, s) {
 		return nil
 	}
-	return ingest.Errorf(ingest.OutOfScope, "the %s of the group %.200s would not match %s", pushTime, key, s)
-}
-
-func contains(s *scope.Scope, ls series.Labels) bool {
-	return s.Contains(func(name string) string { return string(ls.Get(name)) })
-}
-
-// outOfScope returns the error for a series that violates a scope.
-func outOfScope(ls fmt.Stringer, violation error) error {
-	return &ingest.Error{Reason: ingest.OutOfScope, Err: fmt.Errorf("%s: %w", ingest.Clip(ls.String()), violation)}
-}
-
-// within reports whether all series of a loaded group are in a scope, both as they were pushed and as they are stored.
-func (g *group) within(s *scope.Scope) bool {
-	if s == nil || s.Key() == g.scope.Key() {
-		return true
-	}
-	defer g.close(g.open())
-	for _, m := range g.members {
-		if !contains(s, m.series.Labels) || !contains(s, m.pushed.Labels) {
-			return false
-		}
-	}
-	return true
-}
-
-// enter gives a loaded group the scope of the user who is about to push to it.
-func (g *group) enter(s *scope.Scope) error {
-	if s.Key() == g.scope.Key() {
-		return nil
-	}
-	if !g.within(s) {
-		return errForeignSeries
-	}
-	// The pattern and the shapes of earlier pushes were checked against another scope.
-	g.open()
-	g.scope, g.reading, g.unlisted = s, nil, g.unlisted || len(g.members) > 0
-	return nil
+	return ingest.Errorf(ingest.OutOfScope, "the %s of the group %.200s would not match %s", check.PushTime, key, s)
 }
 
 // onBehalfOf returns a context for the samples that the gateway itself writes for the groups of a scope. They take part in

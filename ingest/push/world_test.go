@@ -60,6 +60,8 @@ type world struct {
 	takes   time.Duration
 	loses   error // error of changes to lists
 	appends int
+	puts    int                          // of lists
+	selects []string                     // their labels
 	samples map[string]map[int64]float64 // by labels, then by time
 	natives map[string]map[int64]string
 	kinds   map[string]string // types of metadata, by metric
@@ -114,6 +116,7 @@ type listsOf struct {
 func (l listsOf) Put(ctx context.Context, g groups.Group, list []byte) error {
 	l.w.mu.Lock()
 	err := l.w.loses
+	l.w.puts++
 	l.w.mu.Unlock()
 	if err != nil {
 		return err
@@ -149,7 +152,7 @@ func (w *world) Append(ctx context.Context, b *ingest.Batch) (res ingest.Result,
 			}
 			at, v := b.Times[j], b.Values[j]
 			if old, ok := w.samples[key][at]; ok && !value.IsStaleNaN(old) {
-				require.True(w.t, value.IsStaleNaN(v), "%s has two values at %d", key, at)
+				require.True(w.t, value.IsStaleNaN(v) || v == old, "%s has two values at %d", key, at)
 				continue
 			}
 			w.samples[key][at] = v
@@ -175,6 +178,7 @@ func (w *world) find(_ context.Context, mint, maxt int64, common series.Labels, 
 	if w.fails != nil {
 		return w.fails
 	}
+	w.selects = append(w.selects, common.String())
 	for key, samples := range w.samples {
 		ls, err := parseLabels(key)
 		require.NoError(w.t, err)
@@ -317,4 +321,21 @@ func (w *world) loseLists(err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.loses = err
+}
+
+// takeSelects returns the labels of the reads from storage since the last call.
+func (w *world) takeSelects() []string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	selects := w.selects
+	w.selects = nil
+	return selects
+}
+
+// background sends a request, and returns once that has finished or is waiting. The function waits for its status.
+func (w *world) background(method, path, text string) func() int {
+	status := make(chan int, 1)
+	go func() { status <- w.push(method, path, text) }()
+	synctest.Wait()
+	return func() int { return <-status }
 }

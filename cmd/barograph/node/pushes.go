@@ -28,7 +28,7 @@ import (
 // runPushes accepts pushes as a Pushgateway does: on the main port, and on a port of their own.
 func (s *stack) runPushes(c *scope) error {
 	opts := push.Options{
-		Appender: s.appender, Intake: s.intake, Lists: s.pushFile,
+		Appender: s.appender, Intake: s.intake, Lists: s.pushFile, Gate: s.admission,
 		Select: lastSamples(s.engine), Temporary: querier.Passes, Metadata: s.engine.Metadata, Logger: s.logger, Registerer: s.registry,
 		RegexLimits: s.engine.RegexLimits(), Paused: s.pushesPaused,
 		AllowPartial: func(ctx context.Context) context.Context {

@@ -99,3 +99,9 @@ func decodeFingerprints(b []byte) (all []series.Fingerprint, err error) {
 	}
 	return all, nil
 }
+
+// HasEnds reports whether an encoded list is damaged, or has series that end.
+func HasEnds(encoded []byte) bool {
+	l, err := DecodeList(encoded)
+	return err != nil || len(l.Ends) > 0
+}

@@ -1,0 +1,99 @@
+package push
+
+import (
+	"bytes"
+	"context"
+	"math"
+	"sync"
+
+	"github.com/prometheus/common/model"
+
+	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/internal/check"
+	"github.com/barograph-db/barograph/ingest/push/internal/group"
+	"github.com/barograph-db/barograph/storage/scope"
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+// readWithoutLoad reads a push into a group that needs a load, and reports whether the push covers the group's list. The load is
+// then needless, since the push replaces all that it would find. Otherwise the push must be read again after the load.
+func (g *Gateway) readWithoutLoad(e *entry, r *request) (covers bool) {
+	if !g.needsLoad(e) || r.push.Imported != nil {
+		return false
+	}
+	list, err := groups.DecodeList(g.opts.Lists.Get(e.Key))
+	userScope := scope.Of(r.ctx)
+	if err != nil || len(list.Ends) > 0 || !bytes.Equal(list.Scope, groups.EncodeScope(userScope)) {
+		return false // The load handles a list that is missing or damaged.
+	}
+
+	e.Expect(userScope, g.view.Load())
+	if e.Read(r.push) != nil || !e.Covers(r.push, list) { // Even an error may depend on the series that the group has.
+		return false
+	}
+	fp, stored := e.FailureSeries()
+	if !stored {
+		return false
+	}
+	last, found := g.lastFailure(r.ctx, e, fp)
+	if found {
+		e.Resume(last.t, last.v)
+	}
+	return found
+}
+
+// failureTimes has the newest sample of push_failure_time_seconds of all groups. Each push and each repeat stores that series, so
+// the sample also has the newest timestamp of its group.
+type failureTimes struct {
+	mu      sync.Mutex
+	epoch   uint64
+	readAt  int64 // 0: never
+	failed  bool
+	samples map[series.Fingerprint]sample
+}
+
+type sample struct {
+	t int64
+	v float64
+}
+
+// lastFailure returns the newest sample of a held group's push_failure_time_seconds. It reads those of all groups once in an epoch.
+func (g *Gateway) lastFailure(ctx context.Context, e *entry, fp series.Fingerprint) (sample, bool) {
+	f := &g.failures
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	// A group may have come from another node before the new epoch has begun.
+	cameLater := e.created-f.readAt > group.VisibleAfter
+	retry := f.failed && g.now()-f.readAt > group.RetryAfter
+	if f.readAt == 0 || f.epoch < e.epoch || cameLater || retry {
+		var err error
+		f.epoch, f.readAt = g.epoch.Load(), g.now()
+		f.samples, err = g.readFailureTimes(ctx)
+		f.failed = err != nil // Each group is then loaded, which reports the error.
+	}
+	last, found := f.samples[fp]
+	return last, found
+}
+
+func (g *Gateway) readFailureTimes(ctx context.Context) (map[series.Fingerprint]sample, error) {
+	ctx, now, every := scope.WithUser(ctx, nil), g.now(), int64(g.every())
+	metric := series.AppendPair(nil, model.MetricNameLabel, check.FailureTime)
+	samples := map[series.Fingerprint]sample{}
+
+	// The second window is for a node that was down for long. Further back, there are too many groups that have ended.
+	for _, window := range windows[:2] {
+		err := g.opts.Select(ctx, now-max(window.Milliseconds(), 2*every), now+every, metric, func(s Last) {
+			if s.H == nil && s.FH == nil && !math.IsNaN(s.V) {
+				samples[series.FromLabels(nil, s.Labels).Fingerprint()] = sample{s.T, s.V}
+			}
+		})
+		if err != nil {
+			return nil, err
+		}
+		if len(samples) > 0 {
+			break
+		}
+	}
+	return samples, nil
+}

@@ -1,0 +1,159 @@
+package group
+
+import (
+	dto "github.com/prometheus/client_model/go"
+	"github.com/prometheus/common/model"
+	"github.com/prometheus/prometheus/model/histogram"
+	"github.com/prometheus/prometheus/model/labels"
+	"github.com/prometheus/prometheus/model/value"
+
+	"github.com/barograph-db/barograph/ingest/exposition"
+	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/internal/check"
+	"github.com/barograph-db/barograph/storage/scope"
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+// VisibleAfter is how long it may take until queries return an acknowledged sample, in milliseconds.
+const VisibleAfter = 1000
+
+// Sample is the newest sample of a series in storage.
+type Sample struct {
+	Labels labels.Labels
+	T      int64
+	V      float64
+	H      *histogram.Histogram // with FH, one of the two for a native histogram
+	FH     *histogram.FloatHistogram
+}
+
+// Stale reports whether the sample is a stale marker.
+func (s Sample) Stale() bool { return s.H == nil && s.FH == nil && value.IsStaleNaN(s.V) }
+
+// Saved is what the lists and the storage have of a group. The zero value is a group that does not exist.
+type Saved struct {
+	List groups.List
+	// Damaged is set if there is a list that can't be decoded.
+	Damaged bool
+	Scope   *scope.Scope
+	Samples map[series.Fingerprint]Sample
+	// Kinds has the metadata of all metrics. It may be nil.
+	Kinds map[string]check.Kind
+}
+
+// Outdate records that storage or the saved list may differ from what the group has.
+func (g *Group) Outdate() { g.outdated = true }
+
+// NeedsLoad reports whether the group must be loaded before its values are used. An outdated group is not loaded while a query
+// might miss its last push.
+func (g *Group) NeedsLoad(now int64) bool {
+	justPushed := g.acked <= now && now-g.acked < VisibleAfter
+	return g.state == Listed || g.outdated && !justPushed
+}
+
+// Load replaces the members by those that are saved. It keeps the shapes, so that the next pushes are still cheap.
+func (g *Group) Load(saved Saved, at Timing) {
+	g.open()
+	if g.storedView != nil {
+		g.view, g.storedView = g.storedView, nil
+		g.forgetMembers()
+	}
+	g.resetScope(saved.Scope)
+	g.state, g.outdated = Open, false
+	g.unsaved = saved.Damaged || g.shared && len(saved.List.Ends) > 0
+
+	g.index() // While it still finds the present members.
+	before := g.members
+	for _, m := range before {
+		m.joined = false
+	}
+	g.members, g.nextEnd = make([]*member, 0, len(saved.Samples)), 0
+	for _, fp := range saved.List.Stay {
+		g.restore(saved, fp, 0)
+	}
+	for _, fp := range saved.List.Ends {
+		g.restore(saved, fp, at.Now+g.lifetime(at.Every))
+	}
+	for _, m := range before {
+		if !m.joined {
+			m.reset()
+		}
+	}
+
+	if len(g.members) == 0 { // It has ended, or has never begun.
+		g.pushed, g.failed, g.shared, g.recentlyEnded = 0, 0, false, nil
+	} else if g.pushed == 0 && g.failed == 0 { // Relabeling drops their series.
+		g.pushed = g.newest
+	}
+	g.byKey, g.continuing, g.common, g.holdsChanged = nil, nil, nil, true
+	g.register()
+}
+
+// resetScope gives a group that is about to be replaced another scope. Nothing of the previous user is left.
+func (g *Group) resetScope(s *scope.Scope) {
+	if s.Key() != g.scope.Key() {
+		g.forgetMembers()
+		g.families, g.scope = nil, s
+	}
+}
+
+// restore adds a listed series as storage has it. end is 0 if it is listed as one that stays.
+func (g *Group) restore(saved Saved, fp series.Fingerprint, end int64) {
+	sample, ok := saved.Samples[fp]
+	if !ok || sample.Stale() { // It has ended, or is older than the retention.
+		g.unsaved = true
+		return
+	}
+	stored, err := exposition.NewSeries(g.opts.Hasher, sample.Labels)
+	if err != nil || !contains(g.scope, stored.Labels) {
+		return
+	}
+
+	m := g.index()[stored.Key]
+	if m == nil {
+		m = g.foundMember(stored, saved.Kinds)
+	} else if m.joined { // A damaged list may have a series twice.
+		return
+	}
+	if m.leftOut && sample.T <= m.stored && (g.shared || end != 0) { // Nobody has pushed it since it was left out here.
+		end = m.ends
+	}
+	m.fingerprint, m.value, m.native, m.stored, m.ends, m.leftOut = fp, sample.V, nil, sample.T, 0, end != 0
+	if sample.H != nil || sample.FH != nil {
+		m.native = &native{sample.H, sample.FH}
+	}
+	if end != 0 {
+		g.setEnd(m, end)
+	}
+	g.join(m)
+
+	switch m.family {
+	case successes:
+		g.pushed = milliseconds(sample.V)
+	case failures:
+		g.failed = milliseconds(sample.V)
+	}
+	g.observe(sample.T)
+}
+
+// observe records a timestamp that storage has for the group.
+func (g *Group) observe(t int64) {
+	if t > g.newest {
+		g.newest, g.foreign = t, t
+	}
+}
+
+// foundMember returns a new member for a series that is known only from storage.
+func (g *Group) foundMember(stored *exposition.Series, kinds map[string]check.Kind) *member {
+	m := &member{series: stored, pushed: g.view.pushed(g.opts.Hasher, stored, g.scope), found: true}
+	name := check.FamilyOf(string(m.pushed.Labels.Get(model.MetricNameLabel)), func(name string) (dto.MetricType, bool) {
+		k, ok := kinds[name]
+		return k.Type, ok
+	})
+	if k, ok := kinds[name]; ok && g.families[name] == nil {
+		g.addFamily(name, k)
+	}
+	m.family = g.familyOf(m.pushed)
+	g.typeChanges++ // A POST has not been checked against it.
+	g.byKey[stored.Key] = m
+	return m
+}

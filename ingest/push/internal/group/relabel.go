@@ -1,0 +1,121 @@
+package group
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+
+	"github.com/prometheus/common/model"
+	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/barograph-db/barograph/ingest/exposition"
+	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/internal/check"
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+// SetView gives the series of a loaded group the labels of another view. Those with other labels end at t. The error is for
+// series that the view can't store.
+func (g *Group) SetView(v *View, t int64) error {
+	if g.view == v {
+		return nil
+	}
+	g.open()
+	before := g.members
+	g.forgetMembers()
+	g.view, g.storedView, g.unsaved = v, cmp.Or(g.storedView, g.view), true
+
+	index := g.index()
+	var errs []error
+	for _, old := range before {
+		if old.ends != 0 {
+			continue
+		}
+		stored, err := g.relabeled(old)
+		if err != nil {
+			errs = append(errs, err)
+		}
+		if stored != nil && index[stored.Key] == nil {
+			m := *old
+			m.series, m.fingerprint, m.superseded = stored, 0, false
+			index[stored.Key] = &m
+			g.join(&m)
+		}
+	}
+
+	for _, old := range before {
+		if index[old.series.Key] == nil {
+			g.setEnd(old, cmp.Or(old.ends, t))
+			index[old.series.Key] = old
+			g.join(old)
+		}
+	}
+	g.register()
+	return errors.Join(errs...)
+}
+
+// relabeled returns the series that a member is stored as under the group's new view, or nil.
+func (g *Group) relabeled(m *member) (*exposition.Series, error) {
+	v, hasher := g.view, g.opts.Hasher
+	if m.found { // This view may have stored it before a restart. Its rules must not be applied twice.
+		v = v.With(nil)
+		if pushed := v.pushed(hasher, m.series, g.scope); v.keeps(hasher, pushed, m.series, g.scope) {
+			m.pushed = pushed
+		}
+	}
+	return v.stored(hasher, m.pushed, g.scope)
+}
+
+// Retarget gives a group that was loaded from the samples of another cluster the labels of a view. It returns the series that
+// end because of that, unless queries have stopped returning them anyway.
+//
+// The other cluster's view is unknown. But check.PushTime is pushed with just the labels of the group, so any other labels that
+// it is stored with are those of that cluster's target.
+func (g *Group) Retarget(v *View, now int64) (ended []*exposition.Series) {
+	hasher := g.opts.Hasher
+	i := slices.IndexFunc(g.members, func(m *member) bool { return m.family == successes })
+	keeps := func(v *View) bool {
+		return v.keeps(hasher, ownSeries(hasher, check.PushTime, g.Key), g.members[i].series, g.scope)
+	}
+	if i < 0 || keeps(v) || keeps(v.With(nil)) {
+		return nil
+	}
+
+	v = v.With(nil) // A restore is not relabeled.
+	target, before := g.members[i].series.Labels, g.members
+	g.forgetMembers()
+	index := g.index()
+	for _, m := range before {
+		ended = append(ended, m.series)
+		s, err := exposition.NewSeries(hasher, asPushed(m.series.Labels, target, g.Key))
+		if err == nil {
+			s, err = v.stored(hasher, s, g.scope)
+		}
+		if err == nil && s != nil && index[s.Key] == nil {
+			m.series, m.fingerprint = s, 0
+			index[s.Key] = m
+			g.join(m)
+		}
+	}
+	if now-g.newest >= CatchUp {
+		return nil
+	}
+	return slices.DeleteFunc(ended, func(s *exposition.Series) bool { return index[s.Key] != nil })
+}
+
+// asPushed removes the labels of a target from a stored series, and restores those that the target had displaced.
+func asPushed(stored, target series.Labels, key groups.Group) labels.Labels {
+	scratch := labels.NewScratchBuilder(16)
+	own := stored.Labels(&scratch)
+	b := labels.NewBuilder(own)
+	for n, v := range target.All() {
+		name, value := string(n), string(v)
+		if name != model.MetricNameLabel && own.Get(name) == value && string(series.Labels(key).Get(name)) != value {
+			b.Set(name, own.Get(model.ExportedLabelPrefix+name)).Del(model.ExportedLabelPrefix + name)
+		}
+	}
+	for name, value := range key.Labels {
+		b.Set(name, value)
+	}
+	return b.Labels()
+}
