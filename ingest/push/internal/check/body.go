@@ -92,7 +92,7 @@ func (c Contradiction) Unwrap() error { return c.Err }
 // Check refuses what a Pushgateway refuses. wasRead says that an exposition.Reader has read all of the body, and has found
 // neither timestamps nor duplicates.
 func (b *Body) Check(wasRead bool, others Others) (*Findings, error) {
-	if wasRead && !b.Protobuf {
+	if wasRead {
 		if f := b.checkOutline(others); f != nil {
 			return f, nil
 		}

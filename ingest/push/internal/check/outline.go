@@ -6,8 +6,6 @@ import (
 	"unicode/utf8"
 
 	dto "github.com/prometheus/client_model/go"
-
-	"github.com/barograph-db/barograph/ingest/push/groups"
 )
 
 // outline is what one look at a text says of it. Client libraries write one family after the other, most of them counters and gauges, and nothing
@@ -40,25 +38,19 @@ func (f *outlined) combined() bool {
 	return f.kind.Type == dto.MetricType_SUMMARY || f.kind.Type == dto.MetricType_HISTOGRAM
 }
 
-// outlineOf returns nil for a text that the libraries have to judge.
-func outlineOf(body []byte, g groups.Group) *outline {
-	if !utf8.Valid(body) {
-		return nil
-	}
-	for name, value := range g.Labels {
+// outlineOf returns nil for a body that the libraries have to check.
+func outlineOf(b *Body) *outline {
+	for name, value := range b.Group.Labels {
 		if strings.HasPrefix(name, "__") || !utf8.ValidString(value) {
 			return nil
 		}
 	}
-	o := &outline{kinds: map[string]Kind{}, seen: map[string]bool{}, text: string(body)}
-	for o.at < len(o.text) {
-		end := strings.IndexByte(o.text[o.at:], '\n')
-		if end < 0 || !o.line(o.text[o.at:o.at+end]) {
-			return nil
-		}
-		o.at += end + 1
+	o := &outline{kinds: map[string]Kind{}, seen: map[string]bool{}}
+	read := o.lines
+	if b.Protobuf {
+		read = o.messages
 	}
-	if !o.finish() {
+	if !read(b.Data) {
 		return nil
 	}
 	for name := range o.seen {
@@ -67,6 +59,21 @@ func outlineOf(body []byte, g groups.Group) *outline {
 		}
 	}
 	return o
+}
+
+// lines outlines a text. It reports false if the libraries have to check all of it.
+func (o *outline) lines(text []byte) bool {
+	if !utf8.Valid(text) {
+		return false
+	}
+	for o.text = string(text); o.at < len(o.text); {
+		end := strings.IndexByte(o.text[o.at:], '\n')
+		if end < 0 || !o.line(o.text[o.at:o.at+end]) {
+			return false
+		}
+		o.at += end + 1
+	}
+	return o.finish()
 }
 
 // stem returns the name of the summary or histogram that a series of this name may be part of; empty if there can be none.
@@ -205,7 +212,7 @@ func labelsEnd(l string, i int) int {
 }
 
 // nameEnd returns where the name of a metric, or of a label, that s begins with ends.
-func nameEnd(s string, metric bool) int {
+func nameEnd[S string | []byte](s S, metric bool) int {
 	for i := range len(s) {
 		c := s[i]
 		if c|0x20 < 'a' || c|0x20 > 'z' {
@@ -219,7 +226,7 @@ func nameEnd(s string, metric bool) int {
 
 // checkOutline has the libraries check only what is left by the outline. It returns nil if they have to check all of the text.
 func (b *Body) checkOutline(others Others) *Findings {
-	o := outlineOf(b.Data, b.Group)
+	o := outlineOf(b)
 	if o == nil || others.conflict(o.kinds) {
 		return nil
 	}

@@ -83,7 +83,7 @@ func (w writer) series(b *strings.Builder, name, kind string, i int) {
 }
 
 func newBody(data string, key groups.Group) *Body {
-	return &Body{Data: []byte(data), Group: key, Names: model.LegacyValidation, Limits: Limits{Take: func(int64) error { return nil }}}
+	return &Body{Data: []byte(data), Group: key, Names: model.LegacyValidation, Limits: Limits{MaxSeries: 1000, Take: func(int64) error { return nil }}}
 }
 
 // isRead reports whether the reader of a group takes a body.
