@@ -134,14 +134,16 @@ func (s *Scraper) fetch(ctx context.Context, v visit, buf *buffer) (body []byte,
 			err = context.Cause(ctx)
 		}
 	}()
+	if p.own.Load() && s.stillOwn(ctx, p) {
+		return nil, nil, errOwn
+	}
 	resp, err := p.client.Do(p.request.WithContext(ctx))
 	if err != nil {
 		return nil, nil, p.target.Config.RedactError(err)
 	}
 	defer resp.Body.Close()
-	// The body of the push port is not needed, so its job needs no credentials either.
-	refused := resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusForbidden
-	if (resp.StatusCode == http.StatusOK || refused) && s.opts.Own(p.target, resp.Header) {
+	p.own.Store(s.isOwn(p, resp))
+	if p.own.Load() {
 		_, _ = io.CopyN(io.Discard, resp.Body, maxRest)
 		return nil, nil, errOwn
 	}
@@ -152,6 +154,25 @@ func (s *Scraper) fetch(ctx context.Context, v visit, buf *buffer) (body []byte,
 	// A compressed response is hardly ever larger than the text.
 	body, err = buf.readFrom(ctx, resp.Body, v.receivedBytes, min(s.memory.bodyLimit(p.target)+maxRest, s.memory.maxBody))
 	return body, resp.Header, err
+}
+
+// isOwn reports whether a response is that of a push port of this cluster. Its body is not needed, so its job needs no
+// credentials either.
+func (s *Scraper) isOwn(p *plan, resp *http.Response) bool {
+	refused := resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusForbidden
+	return (resp.StatusCode == http.StatusOK || refused) && s.opts.Own(p.target, resp.Header)
+}
+
+// stillOwn asks only for the headers of a push port, which would otherwise print all pushed series of the cluster for nothing.
+func (s *Scraper) stillOwn(ctx context.Context, p *plan) bool {
+	head := p.request.WithContext(ctx)
+	head.Method = http.MethodHead
+	resp, err := p.client.Do(head)
+	if err != nil {
+		return false // The scrape reports it.
+	}
+	defer resp.Body.Close()
+	return s.isOwn(p, resp)
 }
 
 // maxRest is the maximum size of the rest of a response that is read and discarded, so that its connection can be reused.

@@ -21,6 +21,8 @@ type plan struct {
 	err error
 	// moves has the recent changes of the target's zone.
 	moves []zoneChange
+	// own is set while the target responds as a push port of this cluster.
+	own atomic.Bool
 }
 
 // loop is the state of a target between scrapes.

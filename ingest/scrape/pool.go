@@ -155,6 +155,7 @@ func (s *Scraper) plan(p *pool, t *job.Target, before *plan, targets int) *plan 
 	next := &plan{target: t, moves: s.recentZoneChanges(before, t)}
 	if before != nil && before.target.Config == t.Config && before.target.Same(t) && before.client != nil {
 		next.client, next.request, next.rules = before.client, before.request, before.rules
+		next.own.Store(before.own.Load())
 	} else {
 		next.rules = s.rules(t)
 		if next.err = p.err; next.err == nil {

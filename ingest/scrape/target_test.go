@@ -244,14 +244,26 @@ func TestNodeLabelLimits(t *testing.T) {
 func TestOwn(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		w := newWorld(t, oneJob, func(o *Options) { o.Own = func(_ *job.Target, h http.Header) bool { return h.Get("Own") != "" } })
-		w.target("a:1", func(w http.ResponseWriter, _ *http.Request) {
-			w.Header().Set("Own", "1")
+		methods, own := make(chan string, 10), atomic.Bool{}
+		own.Store(true)
+		w.target("a:1", func(w http.ResponseWriter, r *http.Request) {
+			methods <- r.Method
+			if own.Load() {
+				w.Header().Set("Own", "1")
+			}
 			_, _ = io.WriteString(w, "x 1\n")
 		})
 		time.Sleep(10 * time.Second)
 		require.Empty(t, w.store.of("x", "a:1"))
 		require.Equal(t, "1@0", w.store.of("up", "a:1"))
 		require.Equal(t, "0@0", w.store.of("scrape_samples_scraped", "a:1"))
+
+		// It is not asked for its body again, until another process has taken its place.
+		time.Sleep(10 * time.Second)
+		own.Store(false)
+		time.Sleep(10 * time.Second)
+		require.Equal(t, "1@2", w.store.of("x", "a:1"))
+		require.Equal(t, []string{"GET", "HEAD", "HEAD", "GET"}, []string{<-methods, <-methods, <-methods, <-methods})
 		w.stop()
 	})
 }
