@@ -93,9 +93,10 @@ var commands = []*command{
 		run:    func(s *settings, ctx context.Context, out io.Writer) error { return s.runPushes(ctx, out, s.pushes) },
 	},
 	{
-		name: "flink", summary: "push as many Flink instances do to three nodes, through a restart and a redeployment",
-		own: (*settings).flinkFlags,
-		run: func(s *settings, ctx context.Context, out io.Writer) error { return s.runFlink(ctx, out, s.flink) },
+		name: "flink", summary: "push as Flink and many agents do, to Barograph and its peers, through a restart and a redeployment",
+		shared: []string{"baseline", "batch", "seed"},
+		own:    (*settings).flinkFlags,
+		run:    func(s *settings, ctx context.Context, out io.Writer) error { return s.runFlink(ctx, out, s.flink) },
 	},
 	{
 		name: "remote-write", summary: "measure sending by remote write",

@@ -101,6 +101,15 @@
 //
 //	[each target or group a few times] ──► [measured] ──► check that all samples are stored
 //
+// In "flink", Flink's TaskManagers push text and Go agents push protobuf, at fixed times. They give up after ten seconds, and repeat
+// nothing. With -group-size, TaskManagers share groups, and -cpu-limit suspends a target whenever it has used too much CPU time:
+//
+//	[cold start] ──► [steady] ──► [restart] ──► [all instances are replaced] ──► [-overload] ──► check that all pushes are stored
+//
+// Each phase has a flag for its length. A push counts in the phase in which it was due. Times in the table count from the beginning
+// of the phase, so they include the shutdown before a restart. The peers do less than Barograph: neither syncs before it responds.
+// VictoriaMetrics keeps no groups and gets only text, and a Pushgateway forgets its groups at a restart.
+//
 // The command "backup" measures one node that backs up to a directory. "cpu" compares the cost of continuous backup with that
 // of ingestion, "age" watches the newest sample in the bucket in real time, and "transfer" runs the commands:
 //

@@ -47,7 +47,10 @@ const readyTimeout = 5 * time.Minute
 
 // launch runs the target on its data directory.
 func launch(t target, dir string) (*server, error) {
-	addr := loopback.Address()
+	addr := t.listenAddr
+	if addr == "" {
+		addr = loopback.Address()
+	}
 	log, err := os.OpenFile(dir+".log", os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	if err != nil {
 		return nil, err

@@ -10,6 +10,7 @@ import (
 	"math"
 	"net"
 	"net/http"
+	"os"
 	"strconv"
 	"time"
 
@@ -96,6 +97,8 @@ func appendWrite(dst []byte, all []pushed, pusher, round int, t int64) []byte {
 type connection struct {
 	conn net.Conn
 	in   *bufio.Reader
+	// keepAliveAnnounced is whether the last response said how long the server keeps an idle connection.
+	keepAliveAnnounced bool
 }
 
 // pushError is the response to a push that was not accepted.
@@ -106,14 +109,19 @@ type pushError struct {
 
 func (e *pushError) Error() string { return fmt.Sprintf("status %d: %.300s", e.status, e.text) }
 
-// put sends a push as Flink's reporter does: first the header, then the body. If the server has closed the connection,
-// it opens a new one.
+// put sends a push as Flink's reporter does: first the header, then the body.
 func (c *connection) put(ctx context.Context, addr, path string, body []byte) error {
 	header := fmt.Appendf(nil, "PUT %s HTTP/1.1\r\nContent-Type: text/plain; version=0.0.4; charset=utf-8\r\nUser-Agent: Java/17.0.21.1\r\nHost: %s\r\n"+
 		"Accept: text/html, image/gif, image/jpeg, */*; q=0.2\r\nConnection: keep-alive\r\nContent-Length: %d\r\n\r\n", path, addr, len(body))
+	return c.request(ctx, addr, header, body)
+}
+
+// request sends a request, and waits for the response until the deadline of ctx, or else for a minute. If the server has closed
+// the connection, it opens a new one.
+func (c *connection) request(ctx context.Context, addr string, header, body []byte) error {
 	for known := c.conn != nil; ; known = false {
 		err := c.send(ctx, addr, header, body)
-		if err == nil || !known || errors.As(err, new(*pushError)) {
+		if err == nil || !known || errors.As(err, new(*pushError)) || errors.Is(err, os.ErrDeadlineExceeded) {
 			return err
 		}
 	}
@@ -131,7 +139,11 @@ func (c *connection) send(ctx context.Context, addr string, pieces ...[]byte) (e
 		}
 		c.in = bufio.NewReaderSize(c.conn, 512)
 	}
-	if err := c.conn.SetDeadline(time.Now().Add(time.Minute)); err != nil {
+	deadline, ok := ctx.Deadline()
+	if !ok {
+		deadline = time.Now().Add(time.Minute)
+	}
+	if err := c.conn.SetDeadline(deadline); err != nil {
 		return err
 	}
 	for _, p := range pieces {
@@ -148,6 +160,7 @@ func (c *connection) send(ctx context.Context, addr string, pieces ...[]byte) (e
 	if err == nil && resp.StatusCode/100 != 2 {
 		err = &pushError{status: resp.StatusCode, text: string(text)}
 	}
+	c.keepAliveAnnounced = resp.Header.Get("Keep-Alive") != ""
 	if resp.Close {
 		c.close()
 	}

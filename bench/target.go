@@ -25,6 +25,8 @@ type target struct {
 	write  string   // path for remote write 1.0
 	ready  string   // path that returns 200 when the server is ready
 	query  url.Values
+	// listenAddr is the address of its HTTP server. If it is empty, each launch gets a new one.
+	listenAddr string
 	// flush writes all data to disk as the target does by itself after some time.
 	flush func(ctx context.Context, s *server) error
 	// seal writes all data in its final, smallest form, and returns the directory to measure.
