@@ -62,6 +62,20 @@ func newMetrics(reg prometheus.Registerer, g *Gateway) *metrics {
 		Help: "Size of the series lists of all pushed groups; limited by barograph.push.max_bytes.",
 	}, func() float64 { return float64(g.opts.Lists.Bytes()) })
 	f.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "barograph_push_max_groups",
+		Help: "Limit on barograph_push_groups: barograph.push.max_groups.",
+	}, func() float64 {
+		groups, _ := g.Usage()
+		return float64(groups.Limit)
+	})
+	f.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "barograph_push_max_list_bytes",
+		Help: "Limit on barograph_push_list_bytes: barograph.push.max_bytes, or the cluster's ceiling if that is lower.",
+	}, func() float64 {
+		_, bytes := g.Usage()
+		return float64(bytes.Limit)
+	})
+	f.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "barograph_push_overlapping_series",
 		Help: "Series that are in more than one of the node's pushed groups. Only the newest push of each is stored again.",
 	}, func() float64 { return float64(g.groupOpts.Overlaps.Count()) })

@@ -105,6 +105,46 @@ barograph: {regions: [{name: us, urls: ['http://127.0.0.1:1']}]}
 	})
 }
 
+// A node warns before its pushed groups reach a limit, and again when it rejects pushes because of it.
+func TestProblemsOfPushLimits(t *testing.T) {
+	t.Parallel()
+	for key, c := range map[string]struct {
+		limit  int
+		metric string
+	}{
+		"max_groups": {10, "barograph_push_max_groups"},
+		"max_bytes":  {1000, "barograph_push_max_list_bytes"},
+	} {
+		t.Run(key, func(t *testing.T) {
+			t.Parallel()
+			r := start(t, testConfig(t, fmt.Sprintf("barograph: {push: {%s: %d}}", key, c.limit)))
+			_, metrics := r.do(http.MethodGet, "/metrics", "")
+			require.Contains(t, metrics, fmt.Sprintf("\n%s %d\n", c.metric, c.limit))
+
+			runs := 0
+			pushNewGroup := func() (status int) {
+				runs++
+				resp, _ := r.do(http.MethodPut, fmt.Sprint("/metrics/job/spark/instance/", runs), "executor_cores 4\n")
+				return resp.StatusCode
+			}
+			usedMetric := strings.Replace(c.metric, "max_", "", 1)
+			for used := 0; 100*used < 80*c.limit; {
+				require.Equal(t, http.StatusOK, pushNewGroup())
+				_, metrics = r.do(http.MethodGet, "/metrics", "")
+				_, value, _ := strings.Cut(metrics, "\n"+usedMetric+" ")
+				_, err := fmt.Sscan(value, &used)
+				require.NoError(t, err)
+			}
+			require.Contains(t, r.problem("push-limit-near").Text, "barograph.push."+key)
+			_, list := r.do(http.MethodGet, "/api/v1/status/problems", "")
+			require.NotContains(t, list, "push-limit-reached")
+
+			eventually(t, func() bool { return pushNewGroup() == http.StatusBadRequest })
+			require.Contains(t, r.problem("push-limit-reached").Text, "barograph.push."+key)
+		})
+	}
+}
+
 // A node that is ready is not reported as starting, however briefly it has been ready.
 func TestReadyNodeIsNotStarting(t *testing.T) {
 	r := start(t, testConfig(t, ""))

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/ingest/push"
 	"github.com/barograph-db/barograph/ingest/scrape"
 )
 
@@ -32,6 +33,7 @@ type checker struct {
 	failure            string
 	overlaps           int
 	overlap            string
+	pushUsage          []push.Usage
 }
 
 // check updates this node's conditions and the list.
@@ -47,6 +49,8 @@ func (c *checker) check(now time.Time) {
 		c.targets, c.failure = c.failingTargets()
 		if g := c.gateway.Load(); g != nil {
 			c.overlaps, c.overlap = g.Overlaps()
+			groups, bytes := g.Usage()
+			c.pushUsage = []push.Usage{groups, bytes}
 		}
 	}
 	conditions := slices.Concat(c.raftConditions(), conditionsOf(now, c.nodeState()), c.relabelConditions(now), c.startConditions(), c.queryConditions())
@@ -89,6 +93,7 @@ func (c *checker) nodeState() *nodeState {
 		phase: c.Phase(), started: o.Started, dir: absolute(o.Flags.Storage.Path), metrics: &c.metrics,
 		process: os.Getpid(), configFile: absolute(o.Flags.ConfigFile), targets: c.targets, failure: c.failure, alertmanagers: c.alertmanagers,
 		sending: c.remoteWrite(), notBuilt: o.File().MissingDiscovery(), targetFiles: o.TargetFileErrors(), overlaps: c.overlaps, overlap: c.overlap,
+		pushUsage: c.pushUsage,
 	}
 	s.usersLost, s.unusableLimits = c.usersLost.Load(), o.File().Users().UnusableLimits()
 	s.settings, s.notificationsOff = c.settingsConditions(), o.File().Barograph.Notifications.Off()

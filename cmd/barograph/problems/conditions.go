@@ -50,6 +50,9 @@ var describers = map[string]func(l *list, n *cluster.NodeStatus, s Condition) Pr
 	factorDiffers:  describeFactorDiffers,
 	sendersCollide: describeSendersCollide,
 
+	pushLimitReached: describePushLimitReached,
+	pushLimitNear:    describePushLimitNear,
+
 	raftStateFailed:     describeRaftStateFailed,
 	alertmanagerConfig:  describeAlertmanagerConfig,
 	alertmanagerWaits:   describeAlertmanagerWaits,

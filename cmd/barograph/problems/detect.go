@@ -15,6 +15,7 @@ import (
 	sd "github.com/barograph-db/barograph/cluster/discover/kinds"
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/feed/sender"
+	"github.com/barograph-db/barograph/ingest/push"
 	"github.com/barograph-db/barograph/ingest/scrape"
 	"github.com/barograph-db/barograph/ingest/share"
 	"github.com/barograph-db/barograph/ruler/alertmanager"
@@ -50,6 +51,8 @@ type nodeState struct {
 	// overlaps is the number of pushed series that are in several groups, and overlap an example.
 	overlaps int
 	overlap  string
+	// pushUsage has the use of each limit on pushed groups; it is empty until the node accepts pushes.
+	pushUsage []push.Usage
 	// alertmanagers that do not answer, by their URLs.
 	alertmanagers []string
 	// alertmanager is the status of the built-in one, which reads alertmanagerFile.
@@ -164,7 +167,7 @@ func conditionsOf(now time.Time, c *nodeState) (conditions []cluster.HealthCondi
 		add("overloaded", 0, "")
 	}
 	each("limit-reached", "limit_refused_total", recently)
-	conditions = append(conditions, refusals(now, c.metrics)...)
+	conditions = slices.Concat(conditions, pushConditions(now, c), refusals(now, c.metrics))
 	each("queries-refused", "querier_limit_hits_total", recently)
 	each("connections-refused", "http_connections_refused_total", recently)
 	each("deltas-omitted", "node_omitted_deltas_total", lately)

@@ -236,6 +236,8 @@ var kinds = []kind{
 	{sendersCollide, Warning, 0, 0},
 	{"overloaded", Warning, soon, soon},
 	{"limit-reached", Warning, 0, 0},
+	{pushLimitReached, Warning, 0, 0},
+	{pushLimitNear, Warning, 0, later},
 	{"samples-refused", Warning, later, later},
 	{"queries-refused", Warning, later, later},
 	{"connections-refused", Warning, 0, 0},
