@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/ingest/push"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
@@ -22,11 +23,17 @@ const (
 	pushSimSeeds    = 2
 	pushSimGroups   = 12 // of each kind
 	pushSimInterval = 2 * time.Second
+	// pushSimSkew is the largest difference between two clocks. Nodes correct a clock that seems to be off by more than
+	// wallclock.Tolerance, and a slow network adds up to 150 ms to what they measure.
+	pushSimSkew = 300 * time.Millisecond
 )
 
 // TestPushesUnderFaults pushes and deletes groups while an owner is frozen, while nodes restart, and then under random
 // faults. No value is stored after a newer one was acknowledged, no group is stored after its deletion was acknowledged,
 // and all series have the labels of the job that scrapes the push port. Nodes recognize that target only by its response.
+//
+// Some groups are shared by processes that join and leave. Depending on the seed, the clocks of the nodes differ, and some nodes
+// support only the protocol of the previous release.
 func TestPushesUnderFaults(t *testing.T) {
 	testenv.NoRace(t)
 	if *simSeed != 0 {
@@ -39,10 +46,13 @@ func TestPushesUnderFaults(t *testing.T) {
 
 type pushSimulation struct {
 	*shared
+	skew time.Duration // how far the clock of a node is ahead at most; none is behind
 
 	acks    sync.Mutex
 	values  map[string][]simSample // by group: the acknowledged values, with the time of the acknowledgement
 	deleted map[string]int64       // by group: when its deletion was acknowledged
+	// processes are all that have pushed to shared groups.
+	processes []*sharingProcess
 }
 
 func newPushSimulation(t *testing.T, seed uint64) *pushSimulation {
@@ -64,7 +74,35 @@ scrape_configs:
   metric_relabel_configs: [{source_labels: [__name__], regex: noise, action: drop}]
 barograph: {self_scrape: {enabled: false}, push: {interval: %s}}
 `, port, pushSimInterval), 0o600))
+
+	rng := rand.New(rand.NewPCG(seed, 1))
+	if seed%3 != 0 {
+		m.skewClocks(rng)
+	}
+	if seed%2 == 0 {
+		m.mixVersions(rng)
+	}
 	return m
+}
+
+// skewClocks spreads the clocks of the first nodes over the whole skew. The nodes that join later have the true time.
+func (m *pushSimulation) skewClocks(rng *rand.Rand) {
+	m.skew = pushSimSkew
+	for step, i := range rng.Perm(m.first) {
+		ahead := m.skew * time.Duration(step) / time.Duration(m.first-1)
+		m.nodes[i].cfg.clock = func() time.Time { return time.Now().Add(ahead) }
+		m.note("the clock of %s is %s ahead", m.nodes[i].name, ahead)
+	}
+}
+
+// mixVersions limits some of the first nodes to the protocol of the previous release, which the whole cluster then uses. They still
+// run this code: TestPushesAcrossReleases in package e2e has the real release.
+func (m *pushSimulation) mixVersions(rng *rand.Rand) {
+	outdated := 1 + rng.IntN(m.first-1)
+	for _, i := range rng.Perm(m.first)[:outdated] {
+		m.nodes[i].cfg.protocol = protocol.Release070
+		m.note("%s supports only the protocol of %s", m.nodes[i].name, protocol.Release(protocol.Release070))
+	}
 }
 
 func (m *pushSimulation) run() {
@@ -89,16 +127,24 @@ func (m *pushSimulation) run() {
 		clients.Go(func() { m.pushCounter(ctx, fmt.Sprint("counter", i), rand.New(rand.NewPCG(m.seed, 100+i))) })
 		clients.Go(func() { m.runJobs(ctx, fmt.Sprint("job", i), rand.New(rand.NewPCG(m.seed, 200+i))) })
 	}
+	for i, group := range sharedGroups() {
+		for j := range pushSimProcesses {
+			rng := rand.New(rand.NewPCG(m.seed, uint64(300+i*pushSimProcesses+j)))
+			clients.Go(func() { m.runProcesses(ctx, group, rng) })
+		}
+	}
 	m.disturb()
 	stop() // Later pushes would hide old values that have come back.
 	m.heal()
 	clients.Wait()
 	if m.settle("the faults") {
 		time.Sleep(10 * time.Second)
-		m.note("%d groups were pushed and %d deleted", len(m.values), len(m.deleted))
+		m.note("%d groups were pushed and %d deleted; %d processes shared groups", len(m.values), len(m.deleted), len(m.processes))
 		for _, n := range m.nodes {
 			m.verifyGroups(n)
+			m.verifyProcesses(n)
 		}
+		m.endProcesses()
 	}
 }
 
@@ -198,18 +244,28 @@ func (m *pushSimulation) verifyGroups(n *simNode) {
 			m.fail("%s: %s has no samples", n.name, group)
 			continue
 		}
-		for _, s := range samples {
-			for _, a := range acked {
-				if s.t > a.t && s.v < a.v {
-					m.fail("%s: %s has %v at %.3f, but %v was acknowledged at %.3f", n.name, group, s.v, m.since(s.t), a.v, m.since(a.t))
-				}
-			}
-		}
+		m.verifyOrder(n, group, samples, acked)
 		last := samples[len(samples)-1].t
-		if at, deleted := m.deleted[group]; deleted && last > at {
+		if at, deleted := m.deleted[group]; deleted && m.isAfter(last, at) {
 			m.fail("%s: %s was deleted at %.3f, and has a sample at %.3f", n.name, group, m.since(at), m.since(last))
 		} else if !deleted && time.Since(time.UnixMilli(last)) > 3*pushSimInterval {
 			m.fail("%s: %s is not repeated after %.3f", n.name, group, m.since(last))
 		}
 	}
+}
+
+// verifyOrder checks that a series has no value after a newer one was acknowledged.
+func (m *pushSimulation) verifyOrder(n *simNode, name string, samples, acked []simSample) {
+	for _, s := range samples {
+		for _, a := range acked {
+			if m.isAfter(s.t, a.t) && s.v < a.v {
+				m.fail("%s: %s has %v at %.3f, but %v was acknowledged at %.3f", n.name, name, s.v, m.since(s.t), a.v, m.since(a.t))
+			}
+		}
+	}
+}
+
+// isAfter reports whether a timestamp is later than what any node's clock showed at a true time.
+func (m *pushSimulation) isAfter(timestamp, trueTime int64) bool {
+	return timestamp > trueTime+m.skew.Milliseconds()
 }

@@ -191,13 +191,18 @@ func (m *shared) befall() bool {
 
 // push puts a group, and reports whether it was taken.
 func (m *shared) push(n *simNode, group, text string) bool {
+	return m.pushWith(http.MethodPut, n, group, text)
+}
+
+// pushWith is push with the given method.
+func (m *shared) pushWith(method string, n *simNode, group, text string) bool {
 	p := n.running()
 	if p == nil {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
-	w := p.do(ctx, http.MethodPut, "/metrics/job/"+group, strings.NewReader(text))
+	w := p.do(ctx, method, "/metrics/job/"+group, strings.NewReader(text))
 	if w.Code != http.StatusOK && n.runs(p) && w.Code != http.StatusServiceUnavailable {
 		m.fail("%s answers a push of %s: %d %s", n.name, group, w.Code, w.Body)
 	}
