@@ -106,12 +106,12 @@ func (m *pushSimulation) outliveProcesses(group sharedGroup, rng *rand.Rand) {
 		return
 	}
 	for _, n := range m.nodes {
-		m.verifyEnded(n, survivor, leaver, alone)
+		m.verifyEnded(n, survivor, alone)
 	}
 }
 
 // verifyEnded checks that the series of all other processes have ended in a group to which only one has pushed since some time.
-func (m *pushSimulation) verifyEnded(n *simNode, survivor, leaver *sharingProcess, alone time.Time) {
+func (m *pushSimulation) verifyEnded(n *simNode, survivor *sharingProcess, alone time.Time) {
 	selector := fmt.Sprintf("sim_shared{g=%q}", survivor.group.name)
 	stored := m.series(n, selector, "process")
 	current := n.running().do(context.Background(), http.MethodGet, "/api/v1/query?query="+url.QueryEscape(selector), nil).Body.String()
@@ -130,8 +130,8 @@ func (m *pushSimulation) verifyEnded(n *simNode, survivor, leaver *sharingProces
 		if last := samples[len(samples)-1].t; m.isAfter(last, alone.UnixMilli()) {
 			m.fail("%s: %s had left by %.3f, and has a sample at %.3f", n.name, p.name, m.since(alone.UnixMilli()), m.since(last))
 		}
-		// Known fault: the series of a process that has left during the faults may never get its stale marker.
-		if isCurrent(p) && p == leaver {
+		// A failed push may have stored a series without adding it to the list of its group. Then nothing marks it stale.
+		if isCurrent(p) && !p.failed {
 			m.fail("%s: %s has left, but has no stale marker after its sample at %.3f", n.name, p.name, m.since(samples[len(samples)-1].t))
 		}
 	}
