@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"math"
-	"sync"
 
 	"github.com/prometheus/common/model"
 
@@ -21,7 +20,8 @@ func (g *Gateway) readWithoutLoad(e *entry, r *request) (covers bool) {
 	if !g.needsLoad(e) || r.push.Imported != nil {
 		return false
 	}
-	list, err := groups.DecodeList(g.opts.Lists.Get(e.Key))
+	encoded := g.opts.Lists.Get(e.Key)
+	list, err := groups.DecodeList(encoded)
 	userScope := scope.Of(r.ctx)
 	if err != nil || len(list.Ends) > 0 || !bytes.Equal(list.Scope, groups.EncodeScope(userScope)) {
 		return false // The load handles a list that is missing or damaged.
@@ -38,6 +38,7 @@ func (g *Gateway) readWithoutLoad(e *entry, r *request) (covers bool) {
 	last, found := g.lastFailure(r.ctx, e, fp)
 	if found {
 		e.Resume(last.t, last.v)
+		e.listSum = checksum(encoded)
 	}
 	return found
 }
@@ -45,11 +46,11 @@ func (g *Gateway) readWithoutLoad(e *entry, r *request) (covers bool) {
 // failureTimes has the newest sample of push_failure_time_seconds of all groups. Each push and each repeat stores that series, so
 // the sample also has the newest timestamp of its group.
 type failureTimes struct {
-	mu      sync.Mutex
-	epoch   uint64
-	readAt  int64 // 0: never
-	failed  bool
-	samples map[series.Fingerprint]sample
+	turn     turn // guards the other fields
+	epoch    uint64
+	readAt   int64 // 0: never
+	failedAt int64 // when the last read failed; 0: it did not
+	samples  map[series.Fingerprint]sample
 }
 
 type sample struct {
@@ -60,24 +61,31 @@ type sample struct {
 // lastFailure returns the newest sample of a held group's push_failure_time_seconds. It reads those of all groups once in an epoch.
 func (g *Gateway) lastFailure(ctx context.Context, e *entry, fp series.Fingerprint) (sample, bool) {
 	f := &g.failures
-	f.mu.Lock()
-	defer f.mu.Unlock()
+	f.turn <- struct{}{}
+	defer f.turn.end()
 
 	// A group may have come from another node before the new epoch has begun.
 	cameLater := e.created-f.readAt > group.VisibleAfter
-	retry := f.failed && g.now()-f.readAt > group.RetryAfter
+	retry := f.failedAt != 0 && g.now()-f.failedAt > group.RetryAfter
 	if f.readAt == 0 || f.epoch < e.epoch || cameLater || retry {
 		var err error
 		f.epoch, f.readAt = g.epoch.Load(), g.now()
 		f.samples, err = g.readFailureTimes(ctx)
-		f.failed = err != nil // Each group is then loaded, which reports the error.
+		f.failedAt = 0
+		if err != nil { // Each group is then loaded, which reports the error.
+			f.failedAt = g.now()
+		}
 	}
 	last, found := f.samples[fp]
 	return last, found
 }
 
 func (g *Gateway) readFailureTimes(ctx context.Context) (map[series.Fingerprint]sample, error) {
-	ctx, now, every := scope.WithUser(ctx, nil), g.now(), int64(g.every())
+	// The pushes of all groups may be waiting for this read, whichever of them has begun it.
+	ctx, cancel := context.WithTimeout(scope.WithUser(context.WithoutCancel(ctx), nil), writeTime)
+	defer cancel()
+
+	now, every := g.now(), int64(g.every())
 	metric := series.AppendPair(nil, model.MetricNameLabel, check.FailureTime)
 	samples := map[series.Fingerprint]sample{}
 

@@ -44,6 +44,7 @@
 // Any node may accept a push or a DELETE while owners change, so what a node has in memory may be outdated. Run repeats and
 // ends nothing before Options.Confirm has confirmed the node's groups. If another node may have changed them, a new epoch begins, in
 // which all groups are outdated until they are loaded or covered, as after a restart. So is a group whose push has missed its quorum.
+// A node replaces only a list that it has read (save.go).
 //
 // # Labels
 //
@@ -72,8 +73,8 @@
 // # Locks
 //
 // entry.turn is held while a group is used, also while its samples are stored, so that these come in the order of their timestamps.
-// Run holds it for many groups at a time, and waits for none. failureTimes.mu is held while storage is read. All other locks are held
+// Run holds it for many groups at a time, and waits for none. failureTimes.turn is held while storage is read. All other locks are held
 // only for moments. The order is:
 //
-//	entry.turn or Gateway.revision, then failureTimes.mu or quotas.mu, then Gateway.mu, then any one of the others
+//	entry.turn or Gateway.revision, then failureTimes.turn or quotas.mu, then Gateway.mu, then any one of the others
 package push

@@ -19,6 +19,8 @@ type entry struct {
 	*group.Group
 	turn  turn
 	epoch uint64 // see Gateway.epoch
+	// listSum is the checksum of the saved list from which the group was loaded, or that it has saved since.
+	listSum uint64
 	// graceUntil is the time until which Run does not load the group, since its next push most likely makes that needless.
 	graceUntil int64
 	// unreadableSince is when its values first failed to load. It is zero once they have loaded.

@@ -1,6 +1,10 @@
 package push
 
-import "github.com/barograph-db/barograph/ingest/push/internal/group"
+import (
+	"context"
+
+	"github.com/barograph-db/barograph/ingest/push/internal/group"
+)
 
 // The intervals of a PortTarget.
 const (
@@ -10,6 +14,12 @@ const (
 
 // NeverPack keeps groups open from now on.
 func (g *Gateway) NeverPack() { g.groupOpts.NeverPack = true }
+
+// WithCatchUp returns the options of a node whose copy of the lists may be behind.
+func (o Options) WithCatchUp(catchUp func(context.Context) error) Options {
+	o.catchUp = catchUp
+	return o
+}
 
 // PackedGroups returns the number of packed groups. No request may be in progress.
 func (g *Gateway) PackedGroups() (n int) {

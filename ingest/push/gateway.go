@@ -27,6 +27,7 @@ type Gateway struct {
 	kinds     kinds
 	failures  failureTimes
 	waiting   atomic.Int64              // pushes at the gate
+	caughtUp  atomic.Pointer[time.Time] // when the last successful Options.catchUp began
 	warned    atomic.Pointer[time.Time] // see retryLogger
 
 	mu struct {
@@ -47,7 +48,7 @@ func New(opts Options, s Settings) (*Gateway, error) {
 	opts.ensureDefaults()
 	g := &Gateway{opts: opts, batcher: batcher{appender: opts.Appender}}
 	g.groupOpts = group.Options{Hasher: ingest.NewHasher(), Overlaps: group.NewOverlaps()}
-	g.scopes.limits = opts.RegexLimits
+	g.scopes.limits, g.failures.turn = opts.RegexLimits, make(turn, 1)
 	g.mu.groups = map[groups.Group]*entry{}
 	g.agenda.at, g.agenda.woken = map[*entry]int64{}, make(chan struct{}, 1)
 	g.metrics = newMetrics(opts.Registerer, g)

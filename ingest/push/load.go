@@ -31,11 +31,13 @@ func (g *Gateway) needsLoad(e *entry) bool {
 // refresh brings a held group up to what storage and the configuration have.
 func (g *Gateway) refresh(ctx context.Context, e *entry) error {
 	if g.needsLoad(e) {
-		saved, err := g.readSaved(ctx, e)
+		list := g.opts.Lists.Get(e.Key)
+		saved, err := g.readSaved(ctx, e, list)
 		if err != nil {
 			return fmt.Errorf("find the series of %s: %w", e.Key, err)
 		}
 		e.Load(saved, g.timing(e.Key, g.now()))
+		e.listSum = checksum(list)
 	}
 	if err := e.SetView(g.view.Load(), e.Timestamp(g.now(), g.every())); err != nil {
 		g.opts.Logger.Warn("Pushed series can't be stored as the job that scrapes them has it", "group", e.Key, "err", err)
@@ -43,9 +45,8 @@ func (g *Gateway) refresh(ctx context.Context, e *entry) error {
 	return nil
 }
 
-// readSaved reads the list of a held group, and the newest samples of its series.
-func (g *Gateway) readSaved(ctx context.Context, e *entry) (saved group.Saved, err error) {
-	encoded := g.opts.Lists.Get(e.Key)
+// readSaved decodes the list of a held group, and reads the newest samples of its series.
+func (g *Gateway) readSaved(ctx context.Context, e *entry, encoded []byte) (saved group.Saved, err error) {
 	if encoded == nil {
 		return saved, nil
 	}

@@ -65,6 +65,8 @@ type Options struct {
 	MaxBytes int
 	// clusterMaxBytes returns the limit of Raft on the lists, which rises with an upgrade. It is nil on a standalone node.
 	clusterMaxBytes func() int
+	// catchUp waits until Lists has what other nodes have saved so far. It is nil on a standalone node.
+	catchUp func(context.Context) error
 
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer

@@ -3,6 +3,7 @@ package push_test
 import (
 	"context"
 	"errors"
+	"math"
 	"net/http/httptest"
 	"strings"
 	"sync/atomic"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/prometheus/model/value"
 	"github.com/stretchr/testify/require"
 
 	. "github.com/barograph-db/barograph/ingest/push"
@@ -180,4 +182,54 @@ func TestPushWithoutAQuorumIsNotFollowedByOlderValues(t *testing.T) {
 			})
 		})
 	}
+}
+
+// catchingUpLists are those of a node that receives the lists only when it asks for them.
+type catchingUpLists struct {
+	groups.Lists
+	caughtUp *atomic.Bool
+}
+
+func (l catchingUpLists) Get(key groups.Group) []byte {
+	if !l.caughtUp.Load() {
+		return nil
+	}
+	return l.Lists.Get(key)
+}
+
+// A node that is behind must not replace a list whose series it does not know, since nobody would end them.
+func TestListIsNotReplacedByANodeThatLags(t *testing.T) {
+	for method, want := range map[string][]int{"PUT": {503, 200}, "DELETE": {202, 202}} {
+		inWorld(t, Settings{Interval: 10 * time.Second}, func(w *world) {
+			require.Equal(t, 200, w.push("PUT", backup, "a 1\n"))
+			w.stop()
+			var caughtUp atomic.Bool
+			w.wrapLists = func(l groups.Lists) groups.Lists { return catchingUpLists{l, &caughtUp} }
+			w.options = w.options.WithCatchUp(func(context.Context) error { caughtUp.Store(true); return nil })
+			w.options.Mine = func(uint64) (bool, bool) { return true, true }
+			w.start()
+
+			w.after(time.Second)
+			require.Equal(t, want, []int{w.push(method, backup, "b 1\n"), w.push(method, backup, "b 2\n")})
+			w.after(time.Minute)
+			require.Equal(t, "1 x", w.runs("a"), method)
+		})
+	}
+}
+
+// The marker that a load finds may be on one replica only.
+func TestMarkerIsStoredAgainAfterALoad(t *testing.T) {
+	inWorld(t, Settings{Interval: 10 * time.Second}, func(w *world) {
+		require.Equal(t, 200, w.push("PUT", backup, "a 1\nb 1\n"))
+		b, end := w.samples[`{__name__="b", instance="db1", job="backup"}`], w.begin.UnixMilli()+500
+		b[end] = math.Float64frombits(value.StaleNaN)
+		w.restart()
+		require.NotContains(t, w.scrape(nil), "b{")
+
+		w.mu.Lock()
+		delete(b, end)
+		w.mu.Unlock()
+		w.after(time.Minute)
+		require.Equal(t, `{__name__="b", instance="db1", job="backup"} 0:1 0.5:x`, w.show(`"b"`))
+	})
 }

@@ -3,14 +3,14 @@ package push
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
+	"time"
 
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/exposition"
-	"github.com/barograph-db/barograph/ingest/push/groups"
 	"github.com/barograph-db/barograph/ingest/push/internal/check"
 	"github.com/barograph-db/barograph/ingest/push/internal/group"
+	"github.com/barograph-db/barograph/storage/backoff"
 	"github.com/barograph-db/barograph/storage/scope"
 )
 
@@ -170,47 +170,29 @@ func (g *Gateway) saveChangedList(ctx context.Context, e *entry, staged []*reque
 	return err
 }
 
-// saveList saves the list of a held group if it has changed.
-func (g *Gateway) saveList(ctx context.Context, e *entry) error {
-	if !e.Unsaved() {
-		return nil
-	}
-	if err := g.putList(ctx, e.Key, e.List()); err != nil {
-		return err
-	}
-	e.Saved()
-	return nil
-}
-
-func (g *Gateway) putList(ctx context.Context, key groups.Group, list []byte) error {
-	err := g.opts.Lists.Put(ctx, key, list)
-	if errors.Is(err, groups.ErrFull) {
-		return &ingest.Error{Reason: ingest.TooManyPushGroups, Err: err}
-	}
-	if err != nil {
-		return fmt.Errorf("keep the list of the series of %s: %w", key, err)
-	}
-	return nil
-}
-
-// delete ends a held group. This node may not be its owner. What can't be stored is tried again, unless the group is pushed until
-// then.
+// delete ends a held group. This node may not be its owner.
 func (g *Gateway) delete(e *entry, r *request) error {
+	err := g.endGroup(e, r)
+	if errors.Is(err, errListChanged) && backoff.Sleep(r.ctx, group.VisibleAfter*time.Millisecond) { // Then it can be loaded.
+		err = g.endGroup(e, r)
+	}
+	return err
+}
+
+// endGroup stores stale markers for all series, and removes the list. Markers that can't be stored are tried again, unless the
+// group is pushed until then.
+func (g *Gateway) endGroup(e *entry, r *request) error {
 	if err := g.refresh(r.ctx, e); err != nil {
 		return err
 	}
 	if !e.Within(scope.Of(r.ctx)) {
 		return group.ErrForeignSeries
 	}
-	if e.Empty() {
-		if !g.clustered() {
-			return nil
-		}
-		// This node's copy of the lists may be behind. Without a list, no node repeats the group.
-		if err := g.opts.Lists.Put(r.ctx, e.Key, nil); err != nil {
-			return fmt.Errorf("remove the list of the series of %s: %w", e.Key, err)
-		}
+	if e.Empty() && !g.clustered() {
 		return nil
+	}
+	if e.Empty() { // This node's copy of the lists may be behind.
+		return g.replaceList(r.ctx, e, nil)
 	}
 
 	batch := getBatch()

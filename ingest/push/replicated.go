@@ -40,6 +40,14 @@ func (l replicatedLists) Put(ctx context.Context, g groups.Group, list []byte) e
 	return err
 }
 
+// catchUp returns once this node's copy has all changes that were committed before the call.
+func (l replicatedLists) catchUp(ctx context.Context) error {
+	if err := l.lists.CatchUp(ctx, l.state); !errors.Is(err, lists.ErrOlder) {
+		return err
+	}
+	return nil // There are no lists.
+}
+
 // Get implements groups.Lists.
 func (l replicatedLists) Get(g groups.Group) []byte { return l.state.Get(string(g)) }
 

@@ -17,10 +17,7 @@ func (g *Gateway) Usage() (groups, bytes Usage) {
 		return Usage{}, Usage{}
 	}
 
-	g.mu.RLock()
-	groups = Usage{Key: tooManyGroups, Used: len(g.mu.groups), Limit: settings.MaxGroups}
-	g.mu.RUnlock()
-
+	groups = Usage{Key: tooManyGroups, Used: g.count(), Limit: settings.MaxGroups}
 	maxBytes := g.maxBytes()
 	bytes = Usage{Key: tooManyBytes, Used: g.opts.Lists.Bytes(), Limit: maxBytes, Ceiling: maxBytes < settings.MaxBytes}
 	return groups, bytes

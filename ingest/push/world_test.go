@@ -50,9 +50,10 @@ type world struct {
 	settings Settings
 	options  Options
 	*Gateway
-	file     *groups.File
-	registry *prometheus.Registry
-	stop     func()
+	file      *groups.File
+	wrapLists func(groups.Lists) groups.Lists // may be nil
+	registry  *prometheus.Registry
+	stop      func()
 
 	mu      sync.Mutex
 	fails   error
@@ -89,6 +90,9 @@ func (w *world) start() {
 	require.NoError(w.t, err)
 	require.Zero(w.t, lost)
 	w.options.Appender, w.options.Intake, w.options.Lists, w.options.Select = w, intake.New(limits, nil), listsOf{w.file, w}, w.find
+	if w.wrapLists != nil {
+		w.options.Lists = w.wrapLists(w.options.Lists)
+	}
 	w.registry = prometheus.NewRegistry()
 	w.options.Registerer = w.registry
 	w.Gateway, err = New(w.options, w.settings)

@@ -48,13 +48,15 @@ type State struct {
 		lists   map[string][]byte // The lists are immutable.
 		bytes   int
 		changes uint64
+		// barriers are closed when a command removes their group. See Lists.CatchUp.
+		barriers map[string]chan struct{}
 	}
 }
 
 // NewState returns a State without groups.
 func NewState() *State {
 	s := &State{}
-	s.mu.lists = map[string][]byte{}
+	s.mu.lists, s.mu.barriers = map[string][]byte{}, map[string]chan struct{}{}
 	return s
 }
 
@@ -142,12 +144,19 @@ func (s *State) Apply(command []byte) []byte {
 	answer := []byte{version}
 	for _, e := range entries {
 		answer = append(answer, byte(s.putLocked(e, maxBytes)))
+		if reached := s.mu.barriers[e.group]; reached != nil {
+			close(reached)
+			delete(s.mu.barriers, e.group)
+		}
 	}
 	return answer
 }
 
 func (s *State) putLocked(e entry, maxBytes int) status {
 	old, known := s.mu.lists[e.group]
+	if !known && len(e.list) == 0 {
+		return taken
+	}
 	grows := 0
 	if known {
 		grows -= sizeOf(e.group, old)

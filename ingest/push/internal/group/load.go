@@ -1,6 +1,8 @@
 package group
 
 import (
+	"slices"
+
 	dto "github.com/prometheus/client_model/go"
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/histogram"
@@ -79,7 +81,7 @@ func (g *Group) Load(saved Saved, at Timing) {
 		}
 	}
 
-	if len(g.members) == 0 { // It has ended, or has never begun.
+	if !slices.ContainsFunc(g.members, func(m *member) bool { return m.ends == 0 || m.leftOut }) { // It has ended, or has never begun.
 		g.pushed, g.failed, g.shared, g.recentlyEnded = 0, 0, false, nil
 	} else if g.pushed == 0 && g.failed == 0 { // Relabeling drops their series.
 		g.pushed = g.newest
@@ -99,7 +101,7 @@ func (g *Group) resetScope(s *scope.Scope) {
 // restore adds a listed series as storage has it. end is 0 if it is listed as one that stays.
 func (g *Group) restore(saved Saved, fp series.Fingerprint, end int64) {
 	sample, ok := saved.Samples[fp]
-	if !ok || sample.Stale() { // It has ended, or is older than the retention.
+	if !ok { // It has been deleted, or is older than the retention.
 		g.unsaved = true
 		return
 	}
@@ -118,21 +120,26 @@ func (g *Group) restore(saved Saved, fp series.Fingerprint, end int64) {
 		end = m.ends
 	}
 	m.fingerprint, m.value, m.native, m.stored, m.ends, m.leftOut = fp, sample.V, nil, sample.T, 0, end != 0
+	g.join(m)
+	g.observe(sample.T)
+	if sample.Stale() { // Only some replicas may have the marker, so it is stored again before the series leaves the list.
+		g.setEnd(m, sample.T)
+		m.leftOut = false
+		return
+	}
+
 	if sample.H != nil || sample.FH != nil {
 		m.native = &native{sample.H, sample.FH}
 	}
 	if end != 0 {
 		g.setEnd(m, end)
 	}
-	g.join(m)
-
 	switch m.family {
 	case successes:
 		g.pushed = milliseconds(sample.V)
 	case failures:
 		g.failed = milliseconds(sample.V)
 	}
-	g.observe(sample.T)
 }
 
 // observe records a timestamp that storage has for the group.
