@@ -56,7 +56,7 @@ func TestPushes(t *testing.T) {
 	status, _ = askPort(t, http.MethodPut, port+"/metrics/job/backup", "bytes 7\n")
 	require.Equal(t, 200, status)
 	_, text = askPort(t, http.MethodGet, port+"/metrics", "")
-	require.Contains(t, text, `bytes{instance="",job="backup"} 7 `)
+	require.Contains(t, text, "bytes{instance=\"\",job=\"backup\"} 7\n")
 	_, text = askPort(t, http.MethodGet, port+"/api/v1/metrics", "")
 	require.Contains(t, text, `"last_push_successful":true`)
 	_, text = askPort(t, http.MethodGet, port+"/api/v1/status", "")
@@ -142,7 +142,7 @@ func TestPushesAsScraped(t *testing.T) {
 		_, answer = r.do(http.MethodGet, "/api/v1/query?query=up{job=%27pushed%27}", "")
 		require.Contains(t, answer, `"1"]`)
 		_, answer = askPort(t, http.MethodGet, "http://"+port+"/metrics", "")
-		require.Contains(t, answer, `bytes{instance="",job="backup"} 5 `, "the push port must return the metrics as they were pushed")
+		require.Contains(t, answer, "bytes{instance=\"\",job=\"backup\"} 5\n", "the push port must return the metrics as they were pushed")
 		require.NoError(t, r.stop())
 	}
 }
