@@ -67,7 +67,7 @@ func (p *meteredProcess) restart(ctx context.Context) error {
 func (s *server) finalUsage() usage {
 	const blockSize = 512
 	state := s.cmd.ProcessState
-	return usage{cpu: state.UserTime() + state.SystemTime(), written: int64(state.SysUsage().(*syscall.Rusage).Oublock) * blockSize}
+	return usage{cpu: state.UserTime() + state.SystemTime(), written: state.SysUsage().(*syscall.Rusage).Oublock * blockSize}
 }
 
 // cpuTime returns the CPU time so far. It is cheaper and more exact than /proc, which counts in ticks of 10 ms. While a process

@@ -40,7 +40,8 @@ func TestOnlyUnknownPushesWaitAtTheGate(t *testing.T) {
 		require.Equal(t, 200, w.push("PUT", "/metrics/job/known", "known 2\n"))
 		require.Equal(t, 202, w.push("DELETE", "/metrics/job/deleted", ""))
 		require.Zero(t, time.Since(w.begin))
-		require.True(t, w.continues(`changed", job="changed`) || w.continues(`changed", job="changed`), "repeats don't wait either")
+		w.after(w.settings.Interval) // A group is not repeated in the interval of its push.
+		require.True(t, w.continues(`changed", job="changed`), "repeats don't wait either")
 
 		require.Equal(t, []int{503, 503}, []int{first(), changed()})
 		require.Equal(t, admission.MaxPushWait, time.Since(w.begin))

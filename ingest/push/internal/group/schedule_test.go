@@ -9,7 +9,7 @@ import (
 func TestTimestamps(t *testing.T) {
 	const (
 		every Schedule = 1000
-		hash           = 12345
+		hash  uint64   = 12345
 	)
 	repeat := every.After(hash, 50_000)
 	for name, c := range map[string]struct {
