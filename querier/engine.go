@@ -110,7 +110,7 @@ func New(store leaf.Store, opts Options) (*Engine, error) {
 	e.promql = promql.NewEngine(promql.EngineOpts{
 		Logger:                   opts.Logger,
 		MaxSamples:               opts.MaxSamples,
-		Timeout:                  opts.Timeout,
+		Timeout:                  opts.Timeout + engineTimeoutMargin,
 		LookbackDelta:            opts.LookbackDelta,
 		NoStepSubqueryIntervalFn: func(int64) int64 { return e.subqueryStep().Milliseconds() },
 		EnableAtModifier:         true,

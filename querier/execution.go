@@ -148,3 +148,7 @@ func (e *Engine) shortOfMemory(ctx context.Context, x *execution, shortage error
 func (x *execution) firstRead() bool {
 	return !x.counted.Swap(true)
 }
+
+// engineTimeoutMargin keeps the timeout of Prometheus' engine from ending a query before the query's own context does, in
+// which case nothing would notice that the result is incomplete.
+const engineTimeoutMargin = time.Minute
