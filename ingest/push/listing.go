@@ -80,7 +80,8 @@ func (g *Gateway) serveListing(w http.ResponseWriter, r *http.Request, contentTy
 func acceptsGzip(r *http.Request) bool {
 	for accepted := range strings.SplitSeq(strings.Join(r.Header.Values("Accept-Encoding"), ","), ",") {
 		name, weight, _ := strings.Cut(strings.ReplaceAll(accepted, " ", ""), ";q=")
-		if q, err := strconv.ParseFloat(weight, 64); strings.EqualFold(name, "gzip") {
+		if strings.EqualFold(name, "gzip") {
+			q, err := strconv.ParseFloat(weight, 64)
 			return err != nil || q > 0
 		}
 	}

@@ -91,6 +91,10 @@ func (g *Gateway) stage(e *entry, r *request, first bool) bool {
 		return false
 	}
 
+	// While the body was on its way, a deletion may have ended an earlier group with this key, whose timestamps are forgotten.
+	if e.Empty() {
+		p.Arrived = max(p.Arrived, e.created)
+	}
 	e.Stage(p, g.now(), g.every())
 	return true
 }
@@ -98,6 +102,9 @@ func (g *Gateway) stage(e *entry, r *request, first bool) bool {
 // read reads a push into its group. For the first of a batch, it loads the group if that is needed.
 func (g *Gateway) read(e *entry, r *request, first bool) error {
 	if first {
+		if !e.Knows(r.push) {
+			g.noticeOtherList(r.ctx, e)
+		}
 		if g.readWithoutLoad(e, r) {
 			return nil
 		}

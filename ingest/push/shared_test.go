@@ -126,3 +126,17 @@ func TestSlowProcessesShareAGroup(t *testing.T) {
 		require.Equal(t, 1, strings.Count(w.show(`"heap"`), ":x"), w.show(`"heap"`))
 	})
 }
+
+// A single process whose series comes and goes makes its group shared, but nobody takes turns with it.
+func TestSeriesThatCameAndWentEndsAfterARestart(t *testing.T) {
+	inWorld(t, Settings{Interval: 10 * time.Second}, func(w *world) {
+		for range 3 {
+			require.Equal(t, 200, w.push("PUT", backup, "ok 1\nfailed 1\n"))
+			require.Equal(t, 200, w.push("PUT", backup, "ok 1\n"))
+		}
+		w.restart()
+		w.after(time.Minute)
+		require.Equal(t, "1 x", w.runs("failed"))
+		require.True(t, w.continues("ok"))
+	})
+}

@@ -75,7 +75,7 @@ func (o Others) relatives(name string, each func(string, dto.MetricType)) {
 	if o == nil {
 		return
 	}
-	for _, relative := range [...]string{stem(name), name + "_sum", name + "_count", name + "_bucket"} {
+	for _, relative := range [...]string{Stem(name), name + "_sum", name + "_count", name + "_bucket"} {
 		if typ, kept := o(relative); kept {
 			each(relative, typ)
 		}

@@ -54,7 +54,7 @@ func outlineOf(b *Body) *outline {
 		return nil
 	}
 	for name := range o.seen {
-		if o.seen[stem(name)] { // It may be taken for a part of that family.
+		if o.seen[Stem(name)] { // It may be taken for a part of that family.
 			return nil
 		}
 	}
@@ -76,8 +76,8 @@ func (o *outline) lines(text []byte) bool {
 	return o.finish()
 }
 
-// stem returns the name of the summary or histogram that a series of this name may be part of; empty if there can be none.
-func stem(name string) string {
+// Stem returns the name of the summary or histogram that a series of this name may be part of; empty if there can be none.
+func Stem(name string) string {
 	for _, suffix := range []string{"_sum", "_count", "_bucket"} {
 		if family, ok := strings.CutSuffix(name, suffix); ok {
 			return family
@@ -159,7 +159,7 @@ func (o *outline) finish() bool {
 func (o *outline) sample(l string) bool {
 	i := nameEnd(l, true)
 	name := l[:i]
-	if o.now.combined() && (name == o.now.name || stem(name) == o.now.name) {
+	if o.now.combined() && (name == o.now.name || Stem(name) == o.now.name) {
 		o.now.samples++
 		return true
 	}
@@ -251,7 +251,7 @@ func (o Others) conflict(pushed map[string]Kind) bool {
 		return false
 	}
 	for name := range pushed {
-		if _, kept := o(stem(name)); kept {
+		if _, kept := o(Stem(name)); kept {
 			return true
 		}
 	}

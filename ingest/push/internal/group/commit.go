@@ -155,8 +155,8 @@ func (g *Group) apply(p *Push, every Schedule) {
 	}
 	s.metadata = nil
 
-	if !g.shared && g.bringsBack(p, every) {
-		g.becomeShared(every)
+	if !p.refused {
+		g.noteReturns(p, every)
 	}
 	g.setValues(p)
 	if g.state == Packed {
@@ -168,6 +168,11 @@ func (g *Group) apply(p *Push, every Schedule) {
 				part.family.pushed = p.pushed
 			}
 		}
+	}
+
+	// The families that a POST lacks, and all after a refused push, still need their repeats.
+	if g.state == Packed || len(g.continuing) == len(s.families) {
+		g.whole = p.t
 	}
 	if !p.refused {
 		g.countAlike(s)

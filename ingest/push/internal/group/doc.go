@@ -37,6 +37,7 @@
 //   - No two members, of the group or of its shapes, have the same stored labels. A shape may have members that the group lacks,
 //     since its push has failed, or a load has not found them. They join again when it is next staged.
 //   - Timestamps rise, unless the clock is set back by more than an interval. Only repeats lie on the grid of the Schedule.
+//   - A series that continues gets a sample at least every two intervals, whatever else is pushed to its group.
 //   - The series that a loaded group holds in Overlaps are those that stay in its list.
 //   - All members are in the group's scope, both as they were pushed and as they are stored.
 //

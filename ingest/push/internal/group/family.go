@@ -46,10 +46,8 @@ var (
 
 func (f *family) own() bool { return f == successes || f == failures }
 
-// typeUnknown reports whether a family was loaded from storage without a type, and has not been pushed since.
-func (f *family) typeUnknown() bool {
-	return f != nil && f.pushed == notPushed && f.kind().Type == dto.MetricType_UNTYPED
-}
+// guessed reports whether a family was loaded from storage, and has not been pushed since. Its type may be that of another group.
+func (f *family) guessed() bool { return f.pushed == notPushed }
 
 // familyOf returns the family of a series, and adds it if it is not known.
 func (g *Group) familyOf(pushed *exposition.Series) *family {
@@ -98,14 +96,13 @@ func (g *Group) learn(kinds map[string]check.Kind) []*family {
 		g.families = make(map[string]*family, len(kinds))
 	}
 	all := make([]*family, 0, len(kinds))
-	merged := false
+	regroup := false
 	for name, k := range kinds {
-		// Series that were loaded without a type may turn out to be parts of a histogram or summary.
-		for _, suffix := range check.Suffixes[k.Type] {
-			_, pushed := kinds[name+suffix]
-			if part := g.families[name+suffix]; !pushed && part.typeUnknown() {
-				g.removeFamily(part)
-				merged = true
+		// A family that collides with a pushed one was guessed, or is being replaced. Otherwise the push would have been refused.
+		for _, other := range g.colliding(name, k.Type) {
+			if _, pushed := kinds[other.name()]; !pushed {
+				g.removeFamily(other)
+				regroup = true
 			}
 		}
 
@@ -121,13 +118,27 @@ func (g *Group) learn(kinds map[string]check.Kind) []*family {
 		all = append(all, f)
 	}
 
-	if merged {
+	if regroup {
 		for _, m := range g.members {
 			m.family = g.familyOf(m.pushed)
 		}
 		g.continuing = nil
 	}
 	return all
+}
+
+// colliding returns the other families that would have series with the same names as a family of this name and type.
+func (g *Group) colliding(name string, typ dto.MetricType) (others []*family) {
+	for _, suffix := range check.Suffixes[typ] {
+		if part := g.families[name+suffix]; part != nil {
+			others = append(others, part)
+		}
+	}
+	stem := check.Stem(name)
+	if whole := g.families[stem]; whole != nil && slices.Contains(check.Suffixes[whole.kind().Type], name[len(stem):]) {
+		others = append(others, whole)
+	}
+	return others
 }
 
 // pruneFamilies removes the families that no member and no shape has.
@@ -164,7 +175,7 @@ func (g *Group) continuingMembers() map[*family][]*member {
 // keptType implements check.Others for a POST that follows all staged pushes.
 func (g *Group) keptType(name string) (typ dto.MetricType, kept bool) {
 	f := g.families[name]
-	if f == nil || f.typeUnknown() {
+	if f == nil {
 		return 0, false
 	}
 	for _, p := range slices.Backward(g.staged) {
@@ -175,5 +186,5 @@ func (g *Group) keptType(name string) (typ dto.MetricType, kept bool) {
 			return 0, false
 		}
 	}
-	return f.kind().Type, len(g.continuingMembers()[f]) > 0
+	return f.kind().Type, !f.guessed() && len(g.continuingMembers()[f]) > 0
 }

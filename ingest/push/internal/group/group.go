@@ -58,12 +58,15 @@ type Group struct {
 	pushed  int64 // time of the last accepted push
 	failed  int64 // time of the last refused push; 0: never
 	newest  int64 // timestamp
+	whole   int64 // the newest timestamp at which no series that continues was due for a repeat any more
 	foreign int64 // the newest timestamp, if it is known only from storage
 	acked   int64 // when this node last finished storing a push
 
 	// shared is set once a series that a push left out has come back. recentlyEnded has the ends of those that may still do so.
 	shared        bool
 	recentlyEnded map[series.Fingerprint]int64
+	// returns counts the pushes in a row that have brought back a series, up to turnsAfter.
+	returns int
 
 	// The group is packed once it has had alikeWanted pushes in a row that were like the one before.
 	alike, alikeWanted int

@@ -10,9 +10,9 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// stays reports whether a member is listed as one that continues. In a shared group, each push leaves out the series of all other
-// processes, which must not change the list.
-func (g *Group) stays(m *member) bool { return m.ends == 0 || g.shared && m.leftOut }
+// stays reports whether a member is listed as one that continues. While processes take turns, each push leaves out the series
+// of all others, which must not change the list.
+func (g *Group) stays(m *member) bool { return m.ends == 0 || g.takesTurns() && m.leftOut }
 
 // register brings the group's series in Overlaps up to date.
 func (g *Group) register() {

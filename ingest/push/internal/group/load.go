@@ -3,7 +3,6 @@ package group
 import (
 	"slices"
 
-	dto "github.com/prometheus/client_model/go"
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/histogram"
 	"github.com/prometheus/prometheus/model/labels"
@@ -61,7 +60,7 @@ func (g *Group) Load(saved Saved, at Timing) {
 	}
 	g.resetScope(saved.Scope)
 	g.state, g.outdated = Open, false
-	g.unsaved = saved.Damaged || g.shared && len(saved.List.Ends) > 0
+	g.unsaved = saved.Damaged || g.takesTurns() && len(saved.List.Ends) > 0
 
 	g.index() // While it still finds the present members.
 	before := g.members
@@ -82,7 +81,8 @@ func (g *Group) Load(saved Saved, at Timing) {
 	}
 
 	if !slices.ContainsFunc(g.members, func(m *member) bool { return m.ends == 0 || m.leftOut }) { // It has ended, or has never begun.
-		g.pushed, g.failed, g.shared, g.recentlyEnded = 0, 0, false, nil
+		g.pushed, g.failed = 0, 0
+		g.forgetSharing()
 	} else if g.pushed == 0 && g.failed == 0 { // Relabeling drops their series.
 		g.pushed = g.newest
 	}
@@ -116,7 +116,7 @@ func (g *Group) restore(saved Saved, fp series.Fingerprint, end int64) {
 	} else if m.joined { // A damaged list may have a series twice.
 		return
 	}
-	if m.leftOut && sample.T <= m.stored && (g.shared || end != 0) { // Nobody has pushed it since it was left out here.
+	if m.leftOut && sample.T <= m.stored && (g.takesTurns() || end != 0) { // Nobody has pushed it since it was left out here.
 		end = m.ends
 	}
 	m.fingerprint, m.value, m.native, m.stored, m.ends, m.leftOut = fp, sample.V, nil, sample.T, 0, end != 0
@@ -145,17 +145,14 @@ func (g *Group) restore(saved Saved, fp series.Fingerprint, end int64) {
 // observe records a timestamp that storage has for the group.
 func (g *Group) observe(t int64) {
 	if t > g.newest {
-		g.newest, g.foreign = t, t
+		g.newest, g.whole, g.foreign = t, t, t
 	}
 }
 
 // foundMember returns a new member for a series that is known only from storage.
 func (g *Group) foundMember(stored *exposition.Series, kinds map[string]check.Kind) *member {
 	m := &member{series: stored, pushed: g.view.pushed(g.opts.Hasher, stored, g.scope), found: true}
-	name := check.FamilyOf(string(m.pushed.Labels.Get(model.MetricNameLabel)), func(name string) (dto.MetricType, bool) {
-		k, ok := kinds[name]
-		return k.Type, ok
-	})
+	name := guessFamily(string(m.pushed.Labels.Get(model.MetricNameLabel)), kinds)
 	if k, ok := kinds[name]; ok && g.families[name] == nil {
 		g.addFamily(name, k)
 	}
@@ -163,4 +160,13 @@ func (g *Group) foundMember(stored *exposition.Series, kinds map[string]check.Ki
 	g.typeChanges++ // A POST has not been checked against it.
 	g.byKey[stored.Key] = m
 	return m
+}
+
+// guessFamily returns the family of a metric by the metadata of all groups. If that has both x_count and a summary x, it prefers the
+// summary, which a Snapshot can tell from a gauge by its other series.
+func guessFamily(metric string, kinds map[string]check.Kind) string {
+	if family := check.Stem(metric); slices.Contains(check.Suffixes[kinds[family].Type], metric[len(family):]) {
+		return family
+	}
+	return metric
 }

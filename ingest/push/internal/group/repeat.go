@@ -1,6 +1,8 @@
 package group
 
 import (
+	"math"
+
 	"github.com/barograph-db/barograph/ingest/exposition"
 )
 
@@ -23,6 +25,7 @@ type Due struct {
 	// Expired is set if the group ends because of its TTL.
 	Expired  bool
 	repeated int64 // timestamp of the last repeat; 0: none
+	olderBy  int64 // It has the series whose newest samples are at least this much older.
 	ended    int64 // the stale markers are up to this time
 }
 
@@ -33,7 +36,7 @@ func (g *Group) Expired(at Timing) bool {
 
 // firstRepeat returns the timestamp of the next repeat, which may be overdue.
 func (g *Group) firstRepeat(at Timing) int64 {
-	return at.Every.After(g.Hash, max(g.newest+int64(at.Every), at.Now-CatchUp)-1)
+	return at.Every.After(g.Hash, max(g.whole+int64(at.Every), at.Now-CatchUp)-1)
 }
 
 // HasDue reports whether there may be something to store. An outdated group without that need not be loaded, since pushes to
@@ -72,12 +75,12 @@ func (g *Group) AddDue(b *exposition.Batch, at Timing) Due {
 		g.endAll(g.Timestamp(at.Now, at.Every))
 		due.Expired, due.ended = true, max(at.Now, g.newest)
 	case g.storedView != nil: // Series with new labels take the place of others.
-		due.repeated = g.Timestamp(at.Now, at.Every)
+		due.repeated, due.olderBy = g.Timestamp(at.Now, at.Every), anyAge
 		g.AddRepeat(b, due.repeated)
 	default:
 		for t := g.firstRepeat(at); t <= at.Now; t += int64(at.Every) {
-			g.AddRepeat(b, t)
-			due.repeated = t
+			due.repeated, due.olderBy = t, int64(at.Every)
+			g.addRepeat(b, t, due.olderBy)
 		}
 	}
 	g.addMarkers(b, due.ended)
@@ -95,14 +98,19 @@ func (g *Group) AddDeletion(b *exposition.Batch, arrived int64, at Timing) Due {
 }
 
 // AddRepeat adds the current values under a timestamp.
-func (g *Group) AddRepeat(b *exposition.Batch, t int64) {
+func (g *Group) AddRepeat(b *exposition.Batch, t int64) { g.addRepeat(b, t, anyAge) }
+
+// anyAge makes a repeat include series whose newest samples are later, because a clock was ahead.
+const anyAge = math.MinInt64
+
+// addRepeat is AddRepeat for the series whose newest samples are at least olderBy before t.
+func (g *Group) addRepeat(b *exposition.Batch, t, olderBy int64) {
 	g.opts.Overlaps.markSuperseded(g)
-	if g.state == Packed {
+	if g.state == Packed && t-g.packed.stored >= olderBy {
 		b.AddColumn(g.packed.column, g.packed.values, t)
-		return
 	}
 	for _, m := range g.members {
-		if m.repeated() {
+		if m.repeated() && t-m.stored >= olderBy {
 			addSample(b, m.series, t, m.value, m.native)
 		}
 	}
@@ -135,23 +143,23 @@ func (g *Group) endAll(t int64) {
 		g.setEnd(m, t)
 		m.leftOut = false
 	}
-	g.newest, g.continuing, g.holdsChanged = t, nil, true
-	g.shared, g.recentlyEnded = false, nil
+	g.newest, g.whole, g.continuing, g.holdsChanged = t, t, nil, true
+	g.forgetSharing()
 	g.register()
 }
 
 // Finish records that what was due has been stored.
 func (g *Group) Finish(due Due) {
 	if due.repeated != 0 {
-		if g.state == Packed {
+		if g.state == Packed && due.repeated-g.packed.stored >= due.olderBy {
 			g.packed.stored = due.repeated
 		}
 		for _, m := range g.members {
-			if m.repeated() {
+			if m.repeated() && due.repeated-m.stored >= due.olderBy {
 				m.stored = due.repeated
 			}
 		}
-		g.newest, g.storedView = max(g.newest, due.repeated), nil
+		g.newest, g.whole, g.storedView = max(g.newest, due.repeated), max(g.whole, due.repeated), nil
 	}
 	if g.hasEnded(due.ended) {
 		g.removeEnded(due.ended)
@@ -175,6 +183,9 @@ func (g *Group) removeEnded(until int64) {
 		return
 	}
 
+	if g.nextEnd == 0 { // Only one process is left.
+		g.returns = 0
+	}
 	g.unsaved = true
 	g.forgetShapes(func(s *shape) bool { return s.joining() > 0 })
 	g.pruneFamilies()

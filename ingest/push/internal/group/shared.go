@@ -29,16 +29,37 @@ func (g *Group) bringsBack(p *Push, every Schedule) bool {
 	})
 }
 
-// becomeShared also gives the second interval to the series that are already left out.
-func (g *Group) becomeShared(every Schedule) {
-	g.shared, g.recentlyEnded = true, nil
+// turnsAfter is the number of pushes in a row that bring back a series when processes take turns. A single process whose
+// series comes and goes gets no further than one.
+const turnsAfter = 2
+
+// takesTurns reports whether the next push can be expected to bring back what the last one has left out. Only then may the list
+// omit those ends: after a restart, it takes a further push to find them again.
+func (g *Group) takesTurns() bool { return g.returns == turnsAfter }
+
+// noteReturns learns from a push whether the group is shared. It must come before the push changes the members.
+func (g *Group) noteReturns(p *Push, every Schedule) {
+	if g.takesTurns() {
+		return
+	}
+	if !g.bringsBack(p, every) {
+		g.returns = 0
+		return
+	}
+
+	g.returns++
 	for _, m := range g.members {
-		if m.leftOut {
+		if m.leftOut && !g.shared { // It gets the second interval too.
 			m.ends += int64(every)
+		}
+		if m.leftOut && g.takesTurns() {
 			g.unsaved, g.holdsChanged = true, true
 		}
 	}
+	g.shared, g.recentlyEnded = true, nil
 }
+
+func (g *Group) forgetSharing() { g.shared, g.returns, g.recentlyEnded = false, 0, nil }
 
 // rememberEnd records that a series that was left out has ended.
 func (g *Group) rememberEnd(m *member) {

@@ -1,6 +1,11 @@
 package group
 
 import (
+	"slices"
+	"unique"
+
+	dto "github.com/prometheus/client_model/go"
+	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/histogram"
 
 	"github.com/barograph-db/barograph/ingest/push/groups"
@@ -42,20 +47,24 @@ type Family struct {
 // Snapshot returns what a loaded group has.
 func (g *Group) Snapshot() *Snapshot {
 	g.opts.Overlaps.markSuperseded(g)
-	members := g.allMembers()
+	members := slices.DeleteFunc(slices.Clone(g.allMembers()), func(m *member) bool { return m.ends != 0 && (!g.shared || !m.leftOut) })
+	sortBuckets(members)
+	misfits := misfitFamilies(members)
+
 	snapshot := &Snapshot{Key: g.Key, Pushed: g.pushed, Failed: g.failed, Series: make([]Series, 0, len(members))}
-	families := map[*family]*Family{}
+	families := map[unique.Handle[metadata]]*Family{}
 	for _, m := range members {
-		if !g.stays(m) {
-			continue
+		shown := m.family.metadata
+		if misfits[m.family] {
+			shown = unique.Make(metadata{string(m.pushed.Labels.Get(model.MetricNameLabel)), check.Kind{Type: dto.MetricType_UNTYPED}})
 		}
-		f := families[m.family]
+		f := families[shown]
 		if f == nil {
-			f = &Family{Name: m.family.name(), Kind: m.family.kind(), Pushed: m.family.pushed, Own: m.family.own()}
-			if f.Pushed == notPushed {
+			f = &Family{Name: shown.Value().name, Kind: shown.Value().Kind, Pushed: m.family.pushed, Own: m.family.own()}
+			if m.family.guessed() {
 				f.Pushed = max(g.pushed, g.failed)
 			}
-			families[m.family] = f
+			families[shown] = f
 		}
 		snapshot.Series = append(snapshot.Series, Series{
 			Pushed: m.pushed.Labels, Stored: m.series.Labels, Family: f,

@@ -48,6 +48,7 @@ func (g *Group) Unconfirmed() *exposition.Batch {
 // Confirm records that the result of Unconfirmed has been stored, or never can be.
 func (g *Group) Confirm(now int64) {
 	g.newest = max(g.newest, g.unconfirmed[0].t)
+	g.whole = max(g.whole, g.unconfirmed[0].t) // No repeat of older values may come near it.
 	g.unconfirmed = slices.Delete(g.unconfirmed, 0, 1)
 	g.outdated, g.acked = true, now
 }
