@@ -23,6 +23,8 @@ type entry struct {
 	listSum uint64
 	// graceUntil is the time until which Run does not load the group, since its next push most likely makes that needless.
 	graceUntil int64
+	// busySince is when pushes began to keep the group from being loaded; 0: they don't.
+	busySince int64
 	// unreadableSince is when its values first failed to load. It is zero once they have loaded.
 	unreadableSince time.Time
 

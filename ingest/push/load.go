@@ -1,6 +1,7 @@
 package push
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -12,6 +13,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/push/groups"
 	"github.com/barograph-db/barograph/ingest/push/internal/check"
 	"github.com/barograph-db/barograph/ingest/push/internal/group"
+	"github.com/barograph-db/barograph/storage/backoff"
 	"github.com/barograph-db/barograph/storage/scope"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -26,6 +28,23 @@ func (g *Gateway) needsLoad(e *entry) bool {
 		e.Outdate()
 	}
 	return e.NeedsLoad(g.now())
+}
+
+// maxBusy is how long pushes may keep an outdated group from being loaded, in milliseconds.
+const maxBusy = 2000
+
+// pauseForLoad holds up the pushes of a held group until it can be loaded, if they leave no such pause by themselves.
+func (g *Gateway) pauseForLoad(ctx context.Context, e *entry) {
+	now := g.now()
+	if g.needsLoad(e) || e.LoadDelay(now) == 0 {
+		e.busySince = 0
+		return
+	}
+	e.busySince = cmp.Or(e.busySince, now)
+	if now-e.busySince >= maxBusy {
+		e.busySince = 0
+		backoff.Sleep(ctx, time.Duration(e.LoadDelay(now))*time.Millisecond)
+	}
 }
 
 // refresh brings a held group up to what storage and the configuration have.

@@ -233,3 +233,31 @@ func TestMarkerIsStoredAgainAfterALoad(t *testing.T) {
 		require.Equal(t, `{__name__="b", instance="db1", job="backup"} 0:1 0.5:x`, w.show(`"b"`))
 	})
 }
+
+// The pushes of a busy group leave no pause in which queries are sure to find the last one.
+func TestBusyGroupIsReloaded(t *testing.T) {
+	inWorld(t, Settings{Interval: 10 * time.Second}, func(w *world) {
+		var o ownership
+		w.join(&o)
+		pushFor := func(d time.Duration, processes int) {
+			for i, end := 0, time.Now().Add(d); time.Now().Before(end); i++ {
+				require.Equal(t, 200, w.push("PUT", sharedGroup, process(i%processes, 1)))
+				w.after(300 * time.Millisecond)
+			}
+		}
+		pushFor(3*time.Second, 3)
+
+		// The third process pushes once more, to another node, after the end that this node has for it.
+		o.unconfirmed.Store(true)
+		pushFor(25*time.Second, 2)
+		w.mu.Lock()
+		w.samples[`{__name__="heap", job="flink", tm="2"}`][time.Now().UnixMilli()] = 2
+		w.mu.Unlock()
+		o.reload.Store(true)
+		o.unconfirmed.Store(false)
+
+		pushFor(30*time.Second, 2)
+		require.Regexp(t, `:2 [0-9.]+:x$`, w.show(`tm="2"`))
+		require.Equal(t, 1, strings.Count(w.show(`"heap"`), ":x"))
+	})
+}

@@ -105,6 +105,7 @@ func (g *Gateway) read(e *entry, r *request, first bool) error {
 		if !e.Knows(r.push) {
 			g.noticeOtherList(r.ctx, e)
 		}
+		g.pauseForLoad(r.ctx, e)
 		if g.readWithoutLoad(e, r) {
 			return nil
 		}

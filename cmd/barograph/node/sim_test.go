@@ -41,7 +41,10 @@ var failedSeeds = map[string][]uint64{
 		1798423000199997075, // Remote write lost samples in a series of crashes.
 		9105, 9125,          // A backup read a replica that had missed a backfill.
 	},
-	"TestPushesUnderFaults": {1798383195618739941},
+	"TestPushesUnderFaults": {
+		1798383195618739941,
+		270407, // A busy shared group was never reloaded.
+	},
 }
 
 // TestSimulation has whole clusters live through faults: no sample that was acknowledged is lost, and

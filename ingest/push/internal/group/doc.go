@@ -14,7 +14,7 @@
 //
 // Three conditions are independent of the state:
 //
-//	outdated     Storage or the saved list may differ from what it has. Nothing is repeated until it is loaded or covered.
+//	outdated     Storage or the saved list may differ from what it has. Nothing is repeated or ended until it is loaded or covered.
 //	unconfirmed  A push has failed, but some replicas may have it. It is stored again before the next repeat.
 //	unsaved      Its list has changed since it was saved.
 //

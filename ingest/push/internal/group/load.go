@@ -47,8 +47,15 @@ func (g *Group) Outdate() { g.outdated = true }
 // NeedsLoad reports whether the group must be loaded before its values are used. An outdated group is not loaded while a query
 // might miss its last push.
 func (g *Group) NeedsLoad(now int64) bool {
-	justPushed := g.acked <= now && now-g.acked < VisibleAfter
-	return g.state == Listed || g.outdated && !justPushed
+	return g.state == Listed || g.outdated && g.LoadDelay(now) == 0
+}
+
+// LoadDelay returns how long an outdated group must have no push before it can be loaded, in milliseconds.
+func (g *Group) LoadDelay(now int64) int64 {
+	if g.state == Listed || !g.outdated || now < g.acked {
+		return 0
+	}
+	return max(g.acked+VisibleAfter-now, 0)
 }
 
 // Load replaces the members by those that are saved. It keeps the shapes, so that the next pushes are still cheap.

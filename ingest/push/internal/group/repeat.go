@@ -68,9 +68,8 @@ func (g *Group) AddDue(b *exposition.Batch, at Timing) Due {
 	g.forgetEnds(at)
 	due := Due{ended: at.Now}
 	switch {
-	case g.outdated && g.storedView != nil: // The old series must not end before the new ones are stored.
+	case g.outdated: // Another node may have stored newer values, also of the series that would end.
 		return Due{}
-	case g.outdated:
 	case g.Expired(at):
 		g.endAll(g.Timestamp(at.Now, at.Every))
 		due.Expired, due.ended = true, max(at.Now, g.newest)
