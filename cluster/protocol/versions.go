@@ -67,6 +67,7 @@ const (
 	SettingVotes   = Release080 // the gossip key settings, which only the node that publishes it must support
 	ZeroThresholds = Release080 // Exponential histograms of OTLP keep the width of their zero bucket.
 	StateChecksums = Release080 // The files placement, horizon, repair.json and fill.json have checksums.
+	ComparedLists  = Release080 // commands that replace the list of a pushed group only if it has not changed
 
 	// Recorded is the first version that is committed to Raft, and Inferred the last one that takes effect without that.
 	Recorded = Release050

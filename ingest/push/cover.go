@@ -10,6 +10,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/push/groups"
 	"github.com/barograph-db/barograph/ingest/push/internal/check"
 	"github.com/barograph-db/barograph/ingest/push/internal/group"
+	"github.com/barograph-db/barograph/ingest/share/lists"
 	"github.com/barograph-db/barograph/storage/scope"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -38,7 +39,7 @@ func (g *Gateway) readWithoutLoad(e *entry, r *request) (covers bool) {
 	last, found := g.lastFailure(r.ctx, e, fp)
 	if found {
 		e.Resume(last.t, last.v)
-		e.listSum = checksum(encoded)
+		e.listSum = lists.Checksum(encoded)
 	}
 	return found
 }

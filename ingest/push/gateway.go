@@ -28,6 +28,7 @@ type Gateway struct {
 	failures  failureTimes
 	waiting   atomic.Int64              // pushes at the gate
 	caughtUp  atomic.Pointer[time.Time] // when the last successful Options.catchUp began
+	removed   atomic.Pointer[time.Time] // when this node last removed a list
 	noQuorum  atomic.Pointer[time.Time] // when noticeOtherList last gave up
 	warned    atomic.Pointer[time.Time] // see retryLogger
 

@@ -13,6 +13,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/push/groups"
 	"github.com/barograph-db/barograph/ingest/push/internal/check"
 	"github.com/barograph-db/barograph/ingest/push/internal/group"
+	"github.com/barograph-db/barograph/ingest/share/lists"
 	"github.com/barograph-db/barograph/storage/backoff"
 	"github.com/barograph-db/barograph/storage/scope"
 	"github.com/barograph-db/barograph/storage/series"
@@ -56,7 +57,7 @@ func (g *Gateway) refresh(ctx context.Context, e *entry) error {
 			return fmt.Errorf("find the series of %s: %w", e.Key, err)
 		}
 		e.Load(saved, g.timing(e.Key, g.now()))
-		e.listSum = checksum(list)
+		e.listSum = lists.Checksum(list)
 	}
 	if err := e.SetView(g.view.Load(), e.Timestamp(g.now(), g.every())); err != nil {
 		g.opts.Logger.Warn("Pushed series can't be stored as the job that scrapes them has it", "group", e.Key, "err", err)

@@ -67,6 +67,8 @@ type Options struct {
 	clusterMaxBytes func() int
 	// catchUp waits until Lists has what other nodes have saved so far. It is nil on a standalone node.
 	catchUp func(context.Context) error
+	// replace is replicatedLists.replace. It is nil on a standalone node.
+	replace func(ctx context.Context, g groups.Group, list []byte, old uint64) (compared bool, _ error)
 
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer

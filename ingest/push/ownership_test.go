@@ -6,6 +6,7 @@ import (
 	"math"
 	"net/http/httptest"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -259,5 +260,44 @@ func TestBusyGroupIsReloaded(t *testing.T) {
 		pushFor(30*time.Second, 2)
 		require.Regexp(t, `:2 [0-9.]+:x$`, w.show(`tm="2"`))
 		require.Equal(t, 1, strings.Count(w.show(`"heap"`), ":x"))
+	})
+}
+
+// followerLists are those of a follower, which sees its own changes only once it has caught up.
+type followerLists struct {
+	groups.Lists
+	seen *sync.Map // of groups.Group to []byte
+}
+
+func (l followerLists) Get(key groups.Group) []byte {
+	list, _ := l.seen.Load(key)
+	encoded, _ := list.([]byte)
+	return encoded
+}
+
+func (l followerLists) catchUp(context.Context) error {
+	l.seen.Clear()
+	for key, list := range l.All() {
+		l.seen.Store(key, list)
+	}
+	return nil
+}
+
+func TestFollowerTakesAPushRightAfterADeletion(t *testing.T) {
+	inWorld(t, Settings{Interval: 10 * time.Second}, func(w *world) {
+		w.stop()
+		lists := &followerLists{seen: new(sync.Map)}
+		w.wrapLists = func(l groups.Lists) groups.Lists {
+			lists.Lists = l
+			return lists
+		}
+		w.options = w.options.WithCatchUp(func(ctx context.Context) error { return lists.catchUp(ctx) })
+		w.start()
+		for range 3 {
+			require.Equal(t, 200, w.push("PUT", backup, "a 1\n"))
+			w.after(10 * time.Millisecond)
+			require.Equal(t, 202, w.push("DELETE", backup, ""))
+			w.after(10 * time.Millisecond)
+		}
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/exposition"
 	"github.com/barograph-db/barograph/ingest/push/internal/check"
 	"github.com/barograph-db/barograph/ingest/push/internal/group"
+	"github.com/barograph-db/barograph/ingest/share/lists"
 	"github.com/barograph-db/barograph/storage/backoff"
 	"github.com/barograph-db/barograph/storage/scope"
 )
@@ -181,7 +182,7 @@ func (g *Gateway) saveChangedList(ctx context.Context, e *entry, staged []*reque
 // delete ends a held group. This node may not be its owner.
 func (g *Gateway) delete(e *entry, r *request) error {
 	err := g.endGroup(e, r)
-	if errors.Is(err, errListChanged) && backoff.Sleep(r.ctx, group.VisibleAfter*time.Millisecond) { // Then it can be loaded.
+	if errors.Is(err, lists.ErrChanged) && backoff.Sleep(r.ctx, group.VisibleAfter*time.Millisecond) { // Then it can be loaded.
 		err = g.endGroup(e, r)
 	}
 	return err

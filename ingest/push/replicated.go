@@ -22,6 +22,7 @@ func newReplicatedLists(p peers.Peers, state *lists.State) replicatedLists {
 	return replicatedLists{state, lists.New(lists.Options{
 		ReadByAll: func() bool { return p.AllSupport(protocol.PushedGroups) },
 		IsRaised:  func() bool { return p.AllSupport(protocol.MorePushedGroups) },
+		Compares:  func() bool { return p.AllSupport(protocol.ComparedLists) },
 		Propose: func(ctx context.Context, command []byte) ([]byte, error) {
 			return p.Propose(ctx, lists.StateName, command)
 		},
@@ -30,7 +31,19 @@ func newReplicatedLists(p peers.Peers, state *lists.State) replicatedLists {
 
 // Put implements groups.Lists.
 func (l replicatedLists) Put(ctx context.Context, g groups.Group, list []byte) error {
-	err := l.lists.Put(ctx, string(g), list)
+	return listError(list, l.lists.Put(ctx, string(g), list))
+}
+
+// replace is Put if the group's list has the checksum old. compared is false, and nothing is done, if some node can't check that.
+func (l replicatedLists) replace(ctx context.Context, g groups.Group, list []byte, old uint64) (compared bool, _ error) {
+	if !l.lists.Compares() {
+		return false, nil
+	}
+	return true, listError(list, l.lists.Replace(ctx, string(g), list, old))
+}
+
+// listError returns the result of saving a list, as groups.Lists has it.
+func listError(list []byte, err error) error {
 	if len(list) == 0 && errors.Is(err, lists.ErrOlder) {
 		return nil // There are no lists.
 	}

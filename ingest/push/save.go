@@ -6,11 +6,10 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/cespare/xxhash/v2"
-
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/push/groups"
 	"github.com/barograph-db/barograph/ingest/push/internal/group"
+	"github.com/barograph-db/barograph/ingest/share/lists"
 )
 
 const (
@@ -19,15 +18,6 @@ const (
 	// earlyCatchUpTimeout is how long a push waits for the lists before it is known to need them.
 	earlyCatchUpTimeout = 500 * time.Millisecond
 )
-
-var errListChanged = errors.New("another node has changed the series of this group")
-
-func checksum(list []byte) uint64 {
-	if len(list) == 0 {
-		return 0
-	}
-	return xxhash.Sum64(list)
-}
 
 // saveList saves the list of a held group if it has changed.
 func (g *Gateway) saveList(ctx context.Context, e *entry) error {
@@ -41,40 +31,66 @@ func (g *Gateway) saveList(ctx context.Context, e *entry) error {
 	return nil
 }
 
-// replaceList saves the list of a held group, unless the saved one is not the one that the group knows. That happens after a restart
-// or a partition, when this node can already write but has not read all changes. The series that the group lacks would otherwise be
-// neither repeated nor ended.
+// replaceList saves the list of a held group, unless the saved one is not the one that the group knows. That happens while the group
+// moves, and after a restart or a partition, when this node can already write but has not read all changes. The series that the group
+// lacks would otherwise be neither repeated nor ended.
 func (g *Gateway) replaceList(ctx context.Context, e *entry, list []byte) error {
-	if err := g.checkList(ctx, e); err != nil {
+	err := g.compareAndPut(ctx, e, list)
+	if errors.Is(err, lists.ErrChanged) {
+		e.Outdate()
+		_ = g.catchUp(ctx) // If the next load reads an old list, the next change fails too.
 		return err
 	}
-	if err := g.putList(ctx, e.Key, list); err != nil {
-		return err
+	if err == nil {
+		e.listSum = lists.Checksum(list)
 	}
-	e.listSum = checksum(list)
-	return nil
+	if len(list) == 0 {
+		g.removed.Store(new(time.Now()))
+	}
+	return g.explainListError(e.Key, err)
 }
 
-// checkList outdates a held group, and returns errListChanged, if its saved list is not the one that it knows.
-func (g *Gateway) checkList(ctx context.Context, e *entry) error {
-	if g.opts.catchUp == nil {
-		return nil
-	}
-	known := func() bool { return e.State() == group.Listed || checksum(g.opts.Lists.Get(e.Key)) == e.listSum }
-
-	// This node's own last write may not have come back yet either.
-	if last := g.caughtUp.Load(); last == nil || time.Since(*last) >= catchUpInterval || !known() {
-		began := time.Now()
-		if err := g.opts.catchUp(ctx); err != nil {
-			return fmt.Errorf("keep the list of the series of %s: %w", e.Key, err)
+func (g *Gateway) compareAndPut(ctx context.Context, e *entry, list []byte) error {
+	if g.opts.replace != nil {
+		if compared, err := g.opts.replace(ctx, e.Key, list, e.listSum); compared {
+			return err
 		}
+	}
+
+	// Until an upgrade is finalized, only this node compares, and another may write just after that.
+	if g.opts.catchUp != nil {
+		if err := g.catchUp(ctx); err != nil {
+			return err
+		}
+		if !g.knowsList(e) {
+			return lists.ErrChanged
+		}
+	}
+	return g.opts.Lists.Put(ctx, e.Key, list)
+}
+
+// knowsList reports whether this node's copy has the list that a held group knows.
+func (g *Gateway) knowsList(e *entry) bool {
+	return lists.Checksum(g.opts.Lists.Get(e.Key)) == e.listSum
+}
+
+func (g *Gateway) catchUp(ctx context.Context) error {
+	began := time.Now()
+	err := g.opts.catchUp(ctx)
+	if err == nil {
 		g.caughtUp.Store(&began)
 	}
-	if !known() {
-		e.Outdate()
-		return errListChanged
+	return err
+}
+
+// isCaughtUp reports whether this node's copy of the lists counts as current for a held group. If that was just created from a
+// list, this node may have deleted it a moment before.
+func (g *Gateway) isCaughtUp(e *entry) bool {
+	last, removed := g.caughtUp.Load(), g.removed.Load()
+	if last == nil || time.Since(*last) >= catchUpInterval {
+		return false
 	}
-	return nil
+	return e.State() != group.Listed || removed == nil || last.After(*removed)
 }
 
 // noticeOtherList makes a held group load a list that another node has saved, before a push that is likely to change the list. To find
@@ -83,15 +99,28 @@ func (g *Gateway) noticeOtherList(ctx context.Context, e *entry) {
 	if last := g.noQuorum.Load(); g.opts.catchUp == nil || last != nil && time.Since(*last) < writeTime {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, earlyCatchUpTimeout)
-	defer cancel()
-	if err := g.checkList(ctx, e); err != nil && !errors.Is(err, errListChanged) {
-		g.noQuorum.Store(new(time.Now()))
+	differs := func() bool { return e.State() != group.Listed && !g.knowsList(e) }
+
+	// This node's own last write may not have come back yet either.
+	if !g.isCaughtUp(e) || differs() {
+		ctx, cancel := context.WithTimeout(ctx, earlyCatchUpTimeout)
+		defer cancel()
+		if g.catchUp(ctx) != nil {
+			g.noQuorum.Store(new(time.Now()))
+			return
+		}
+	}
+	if differs() {
+		e.Outdate()
 	}
 }
 
 func (g *Gateway) putList(ctx context.Context, key groups.Group, list []byte) error {
-	err := g.opts.Lists.Put(ctx, key, list)
+	return g.explainListError(key, g.opts.Lists.Put(ctx, key, list))
+}
+
+// explainListError returns the error for a list that was not saved, or nil. It counts those of the limit.
+func (g *Gateway) explainListError(key groups.Group, err error) error {
 	if errors.Is(err, groups.ErrFull) {
 		g.metrics.refused[tooManyBytes].Inc()
 		return &ingest.Error{Reason: ingest.TooManyPushGroups, Err: err}

@@ -16,20 +16,24 @@ const (
 	maxRound = 1 << 20
 )
 
-// Errors of Put.
+// Errors of Put and Replace.
 var (
 	// ErrFull is returned if all lists together would exceed Lists.MaxBytes.
 	ErrFull = errors.New("the series lists of all pushed groups have reached the limit of a cluster; delete unused groups")
+	// ErrChanged is returned by Replace if the group has another list than the caller knows.
+	ErrChanged = errors.New("another node has changed the series of this group")
 	// ErrOlder is returned if some node may not support the State.
 	ErrOlder = errors.New("some nodes may run a release that does not support pushes: upgrade all nodes, start those that are down, and remove those that are gone for good")
 )
 
-// Options of Lists. All but IsRaised are required.
+// Options of Lists. All but IsRaised and Compares are required.
 type Options struct {
 	// ReadByAll reports whether all nodes support the State.
 	ReadByAll func() bool
 	// IsRaised reports whether all nodes support RaisedMaxBytes.
 	IsRaised func() bool
+	// Compares reports whether all nodes support conditions. They then support RaisedMaxBytes too.
+	Compares func() bool
 	// Propose applies a command to the State on all nodes, and returns the result of Apply.
 	Propose func(ctx context.Context, command []byte) (result []byte, err error)
 }
@@ -47,11 +51,12 @@ type Lists struct {
 
 // round is a batch of changes.
 type round struct {
-	entries []entry // Entries without a group were withdrawn.
-	bytes   int
-	done    chan struct{}
-	became  []status
-	err     error
+	entries    []entry     // Entries without a group were withdrawn.
+	conditions []condition // of each entry
+	bytes      int
+	done       chan struct{}
+	became     []status
+	err        error
 }
 
 // New returns Lists.
@@ -59,13 +64,19 @@ func New(opts Options) *Lists { return &Lists{opts: opts, turn: make(chan struct
 
 // MaxBytes returns the current limit on the size of all lists.
 func (l *Lists) MaxBytes() int {
-	if l.commandVersion() == raisedVersion {
+	if l.commandVersion() >= raisedVersion {
 		return RaisedMaxBytes
 	}
 	return MaxBytes
 }
 
+// Compares reports whether Replace checks the old list. Otherwise it is Put.
+func (l *Lists) Compares() bool { return l.opts.Compares != nil && l.opts.Compares() }
+
 func (l *Lists) commandVersion() byte {
+	if l.Compares() {
+		return comparingVersion
+	}
 	if l.opts.IsRaised != nil && l.opts.IsRaised() {
 		return raisedVersion
 	}
@@ -75,13 +86,23 @@ func (l *Lists) commandVersion() byte {
 // Put replaces the list of a group; an empty one removes the group. When it returns without an error a quorum has it on
 // disk. After an error the change may have been applied, but it will not be applied later.
 func (l *Lists) Put(ctx context.Context, group string, list []byte) error {
+	return l.put(ctx, entry{group, list}, condition{})
+}
+
+// Replace is Put if the group's list has the given Checksum, and otherwise returns ErrChanged. While ownership moves, two nodes may
+// write the list of a group, and each would drop the series that only the other has.
+func (l *Lists) Replace(ctx context.Context, group string, list []byte, old uint64) error {
+	return l.put(ctx, entry{group, list}, condition{set: true, checksum: old})
+}
+
+func (l *Lists) put(ctx context.Context, e entry, c condition) error {
 	switch {
-	case group == "":
+	case e.group == "":
 		return errFormat
 	case !l.opts.ReadByAll():
 		return ErrOlder
 	}
-	r, i := l.join(entry{group, list})
+	r, i := l.join(e, c)
 	select {
 	case <-r.done:
 		return r.result(i)
@@ -102,7 +123,7 @@ func (l *Lists) Put(ctx context.Context, group string, list []byte) error {
 }
 
 // join adds an entry to the last batch that has room, and returns its index there.
-func (l *Lists) join(e entry) (r *round, at int) {
+func (l *Lists) join(e entry, c condition) (r *round, at int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	size := sizeOf(e.group, e.list)
@@ -112,7 +133,7 @@ func (l *Lists) join(e entry) (r *round, at int) {
 		r = &round{done: make(chan struct{})}
 		l.mu.rounds = append(l.mu.rounds, r)
 	}
-	r.entries, r.bytes = append(r.entries, e), r.bytes+size
+	r.entries, r.conditions, r.bytes = append(r.entries, e), append(r.conditions, c), r.bytes+size
 	return r, len(r.entries) - 1
 }
 
@@ -135,7 +156,13 @@ func (l *Lists) propose(ctx context.Context) {
 	entries := slices.DeleteFunc(slices.Clone(r.entries), func(e entry) bool { return e.group == "" })
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), proposeTime)
 	defer cancel()
-	command := appendEntries(make([]byte, 0, r.bytes+16), l.commandVersion(), len(entries), slices.Values(entries))
+	commandVersion := l.commandVersion()
+	command := appendEntries(make([]byte, 0, r.bytes+16), commandVersion, len(entries), slices.Values(entries))
+	for i, e := range r.entries {
+		if commandVersion == comparingVersion && e.group != "" {
+			command = r.conditions[i].append(command)
+		}
+	}
 	answer, err := l.opts.Propose(ctx, command)
 	if err != nil {
 		r.err = fmt.Errorf("replicate the series lists of pushed groups: %w", err)
@@ -160,6 +187,8 @@ func (r *round) result(i int) error {
 		return r.err
 	case r.became[i] == full:
 		return ErrFull
+	case r.became[i] == changed:
+		return ErrChanged
 	case r.became[i] != taken:
 		return errFormat
 	}

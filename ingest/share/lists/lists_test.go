@@ -126,7 +126,7 @@ func TestEmptySnapshot(t *testing.T) {
 func TestRefuses(t *testing.T) {
 	s := NewState()
 	good := command(entry{"a", []byte("1")}, entry{"b", []byte("2")})
-	newer := append([]byte{raisedVersion + 1}, good[1:]...)
+	newer := append([]byte{comparingVersion + 1}, good[1:]...)
 	require.ErrorIs(t, s.Reads(newer), fields.ErrVersion)
 	for n := range good {
 		require.NoError(t, s.Reads(good[:max(1, n)])) // All nodes reject an invalid command alike.
@@ -143,6 +143,7 @@ func TestRefuses(t *testing.T) {
 
 func FuzzApply(f *testing.F) {
 	f.Add(command(entry{"a", []byte("1")}, entry{"b", nil}, entry{"c", []byte("2")}))
+	f.Add(condition{set: true}.append(appendEntries(nil, comparingVersion, 1, slices.Values([]entry{{"a", []byte("1")}}))))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		s := NewState()
 		if s.Apply(b); s.Reads(b) != nil {
@@ -247,4 +248,37 @@ func TestLimitRisesWithTheUpgrade(t *testing.T) {
 	restored := NewState()
 	require.NoError(t, restored.Restore(snapshot))
 	require.True(t, maps.EqualFunc(maps.Collect(s.All()), maps.Collect(restored.All()), bytes.Equal))
+}
+
+func TestReplaceComparesOnceAllNodesCan(t *testing.T) {
+	s, compares := NewState(), false
+	var commands [][]byte
+	l := New(Options{
+		ReadByAll: func() bool { return true }, Compares: func() bool { return compares },
+		Propose: func(_ context.Context, command []byte) ([]byte, error) {
+			commands = append(commands, command)
+			return s.Apply(command), s.Reads(command)
+		},
+	})
+	first, second := []byte("first"), []byte("second")
+	require.NoError(t, l.Replace(t.Context(), "a", first, 1234))
+	require.EqualValues(t, version, commands[0][0], "an earlier release must be able to read it")
+
+	compares = true
+	require.ErrorIs(t, l.Replace(t.Context(), "a", second, 0), ErrChanged)
+	require.ErrorIs(t, l.Replace(t.Context(), "a", nil, Checksum(second)), ErrChanged)
+	require.Equal(t, first, s.Get("a"))
+	require.NoError(t, l.Replace(t.Context(), "a", second, Checksum(first)))
+	require.Equal(t, []byte{version, byte(taken)}, s.Apply(commands[len(commands)-1]), "a command may be proposed twice")
+	require.NoError(t, l.Put(t.Context(), "a", first))
+	require.Equal(t, first, s.Get("a"))
+	require.Equal(t, RaisedMaxBytes, l.MaxBytes())
+}
+
+func TestFixtureWithConditions(t *testing.T) {
+	written, err := os.ReadFile("testdata/v3/command")
+	require.NoError(t, err)
+	s := NewState()
+	require.Equal(t, []byte{version, byte(taken), byte(changed), byte(taken)}, s.Apply(written))
+	require.Equal(t, map[string][]byte{"a": []byte("y")}, maps.Collect(s.All()))
 }

@@ -1,6 +1,7 @@
 package lists
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -8,6 +9,8 @@ import (
 	"maps"
 	"slices"
 	"sync"
+
+	"github.com/cespare/xxhash/v2"
 
 	"github.com/barograph-db/barograph/storage/fields"
 )
@@ -24,6 +27,8 @@ const (
 	version = 1
 	// raisedVersion is only for commands, which differ from those of the first version in nothing but their limit.
 	raisedVersion = 2
+	// comparingVersion is for commands with the raised limit, whose entries are followed by their conditions.
+	comparingVersion = 3
 	// overhead is added for each group, for its memory besides the bytes.
 	overhead = 16
 	// smallest is the minimum size of a group in a command or snapshot.
@@ -34,9 +39,10 @@ const (
 type status byte
 
 const (
-	taken status = iota
-	full         // there is no room for it
-	bad          // the whole command is invalid
+	taken   status = iota
+	full           // there is no room for it
+	bad            // the whole command is invalid
+	changed        // its condition does not hold
 )
 
 var errFormat = errors.New("series lists of pushed groups are corrupt")
@@ -98,9 +104,40 @@ func appendEntries(b []byte, version byte, n int, entries iter.Seq[entry]) []byt
 	return b
 }
 
-// decodeEntries decodes entries. They refer to b.
-func decodeEntries(b []byte, version byte) (entries []entry, err error) {
+// A condition makes an entry apply only if the group has the list that its writer knows.
+type condition struct {
+	set      bool
+	checksum uint64
+}
+
+// Checksum identifies a list. That of a group without one is 0.
+func Checksum(list []byte) uint64 {
+	if len(list) == 0 {
+		return 0
+	}
+	return xxhash.Sum64(list)
+}
+
+// holds reports whether an entry may replace a list. A command that was proposed twice finds its own result.
+func (c condition) holds(old []byte, e entry) bool {
+	return !c.set || Checksum(old) == c.checksum || bytes.Equal(old, e.list)
+}
+
+func (c condition) append(b []byte) []byte {
+	if !c.set {
+		return append(b, 0)
+	}
+	return binary.AppendUvarint(append(b, 1), c.checksum)
+}
+
+// decodeEntries decodes a snapshot, or a command without conditions. The entries refer to b.
+func decodeEntries(b []byte, version byte) ([]entry, error) {
 	r := fields.Of(b, errFormat)
+	entries := readEntries(&r, version)
+	return entries, r.End()
+}
+
+func readEntries(r *fields.Reader, version byte) (entries []entry) {
 	r.Version(version)
 	for range r.Count(smallest) {
 		e := entry{string(r.Text()), r.Text()}
@@ -112,22 +149,38 @@ func decodeEntries(b []byte, version byte) (entries []entry, err error) {
 		}
 		entries = append(entries, e)
 	}
-	return entries, r.End()
+	return entries
 }
 
-// decodeCommand also returns the limit that applies to the entries.
-func decodeCommand(command []byte) (entries []entry, maxBytes int, err error) {
-	if len(command) > 0 && command[0] == raisedVersion {
-		entries, err = decodeEntries(command, raisedVersion)
-		return entries, RaisedMaxBytes, err
+// decodedCommand has a condition for each entry.
+type decodedCommand struct {
+	entries    []entry
+	conditions []condition
+	maxBytes   int // the limit that applies to the entries
+}
+
+func decodeCommand(command []byte) (decodedCommand, error) {
+	c, commandVersion := decodedCommand{maxBytes: MaxBytes}, byte(version)
+	if len(command) > 0 && (command[0] == raisedVersion || command[0] == comparingVersion) {
+		c.maxBytes, commandVersion = RaisedMaxBytes, command[0]
 	}
-	entries, err = decodeEntries(command, version)
-	return entries, MaxBytes, err
+	r := fields.Of(command, errFormat)
+	c.entries = readEntries(&r, commandVersion)
+
+	c.conditions = make([]condition, len(c.entries))
+	if commandVersion == comparingVersion {
+		for i := range c.conditions {
+			if r.UpTo(1) == 1 {
+				c.conditions[i] = condition{set: true, checksum: r.Uvarint()}
+			}
+		}
+	}
+	return c, r.End()
 }
 
 // Reads implements consensus.State: it returns an error for commands of newer versions.
 func (s *State) Reads(command []byte) error {
-	if _, _, err := decodeCommand(command); errors.Is(err, fields.ErrVersion) {
+	if _, err := decodeCommand(command); errors.Is(err, fields.ErrVersion) {
 		return err
 	}
 	return nil
@@ -135,15 +188,19 @@ func (s *State) Reads(command []byte) error {
 
 // Apply replaces lists, and returns the result for each.
 func (s *State) Apply(command []byte) []byte {
-	entries, maxBytes, err := decodeCommand(command)
+	c, err := decodeCommand(command)
 	if err != nil {
 		return []byte{version, byte(bad)}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	answer := []byte{version}
-	for _, e := range entries {
-		answer = append(answer, byte(s.putLocked(e, maxBytes)))
+	for i, e := range c.entries {
+		result := changed
+		if c.conditions[i].holds(s.mu.lists[e.group], e) {
+			result = s.putLocked(e, c.maxBytes)
+		}
+		answer = append(answer, byte(result))
 		if reached := s.mu.barriers[e.group]; reached != nil {
 			close(reached)
 			delete(s.mu.barriers, e.group)
