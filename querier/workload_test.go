@@ -149,7 +149,7 @@ func (d *workloadDifferential) openOracle() {
 func (d *workloadDifferential) compareOnNodes(nodes int) {
 	dbs, stores := make([]*storage.DB, nodes), make([]leaf.Store, nodes)
 	for i := range dbs {
-		dbs[i] = openMemoryDB(d.t)
+		dbs[i] = openWithBudget(d.t, int64(d.seed+uint64(i))&1) // With 1, chunks close early.
 		stores[i] = oversized{dbs[i]}
 		if d.slices != nil {
 			stores[i] = dense{dbs[i]}
@@ -257,8 +257,13 @@ func (oversized) EstimateBytes(context.Context, series.Selector) (int64, error) 
 }
 
 // openMemoryDB opens a storage in memory that keeps samples from 1970 on.
-func openMemoryDB(t *testing.T) *storage.DB {
-	db, err := storage.Open("data", storage.Options{FS: vfs.NewMem(), WALSync: wal.Off, Retention: 200 * 365 * 24 * time.Hour})
+func openMemoryDB(t *testing.T) *storage.DB { return openWithBudget(t, 0) }
+
+// openWithBudget is openMemoryDB with that much memory for series.
+func openWithBudget(t *testing.T, seriesBytes int64) *storage.DB {
+	db, err := storage.Open("data", storage.Options{
+		FS: vfs.NewMem(), WALSync: wal.Off, Retention: 200 * 365 * 24 * time.Hour, SeriesBytes: seriesBytes,
+	})
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(context.Background())
 	stopped := make(chan error)

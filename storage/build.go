@@ -22,6 +22,18 @@ func flushBits(series int, shardBits uint8) uint8 {
 	return min(uint8(max(mathbits.Len(uint(series/perRange)), least)), head.StripeBits, shardBits)
 }
 
+// flushWidth is flushBits for a flush of the samples before a time. There are more ranges if their chunks would take too much
+// memory, although spilled chunks are then read several times.
+func (db *DB) flushWidth(before int64) uint8 {
+	const leastRangeBytes = 8 << 20
+	width := flushBits(db.head.Active(), db.ShardBits())
+	if db.opts.SeriesBytes == 0 {
+		return width
+	}
+	ranges := db.head.BytesBefore(before) / max(db.opts.SeriesBytes/8, leastRangeBytes)
+	return min(max(width, uint8(mathbits.Len64(uint64(ranges)))), db.ShardBits())
+}
+
 // encodingWorkers returns the number of goroutines that encode the series of a flush or a merge. All replicas do that at the same
 // time, so most cores are left to writes and queries.
 func encodingWorkers(series, cores int) int {
@@ -41,8 +53,8 @@ type building struct {
 	format      byte // what the data directory must be marked with
 }
 
-// build adds the flushed series to a builder for each slot.
-func (db *DB) build(ctx context.Context, f *head.Flush, m flushCursor) (_ []*block.Builder, err error) {
+// build adds the flushed series to a builder for each slot, in 1<<width ranges of shards.
+func (db *DB) build(ctx context.Context, f *head.Flush, m flushCursor, width uint8) (_ []*block.Builder, err error) {
 	b := building{db: db, interrupted: db.interruption(ctx), builders: map[int64]*block.Builder{}, meta: block.Meta{
 		Part:           keys.Part{Tier: keys.Raw, Seq: db.maintenance.nextSeq},
 		ShardBits:      db.ShardBits(),
@@ -56,7 +68,6 @@ func (db *DB) build(ctx context.Context, f *head.Flush, m flushCursor) (_ []*blo
 		b.recoders = append(b.recoders, &recoder{slot: db.opts.Slot.Milliseconds(), packStarts: packStarts, interrupted: b.interrupted})
 	}
 
-	width := flushBits(db.head.Active(), db.ShardBits())
 	for shard := 0; shard < 1<<width && err == nil; shard++ {
 		shards := &series.ShardSet{Bits: width}
 		shards.Add(series.Shard(shard))

@@ -53,6 +53,7 @@ func (d *disk) open(t *testing.T) *randomly {
 		disk: d, forgets: strings.Contains(t.Name(), "random"),
 		running: run(t, d.fs, Options{
 			Retention: century, WALSegmentBytes: 16 << 10, CheckpointBytes: 64 << 10, ClosedBytes: 1 << d.r.IntN(26),
+			SeriesBytes: d.r.Int64N(2), // With 1, chunks close early.
 			MayUseBands: func() bool { return useBands },
 			Events:      Events{Background: func(what string, err error) { t.Errorf("%s: %v", what, err) }},
 		}),

@@ -59,8 +59,10 @@ func TestPowerLossAtEverySync(t *testing.T) {
 		nFrames = 60
 		slot    = int64(7_200_000)
 	)
-	for _, unsynced := range []int{0, 50} {
-		t.Run(fmt.Sprintf("unsynced=%d", unsynced), func(t *testing.T) {
+	// With a budget of one byte, chunks close early.
+	for _, c := range []struct{ unsynced, seriesBytes int }{{0, 0}, {50, 0}, {50, 1}} {
+		unsynced, seriesBytes := c.unsynced, int64(c.seriesBytes)
+		t.Run(fmt.Sprintf("unsynced=%d,budget=%d", unsynced, seriesBytes), func(t *testing.T) {
 			mem := crashfs.New()
 			rng := rand.New(rand.NewPCG(uint64(unsynced), 7))
 			lost := rand.New(rand.NewPCG(uint64(unsynced), 8)) // mu guards it
@@ -84,7 +86,7 @@ func TestPowerLossAtEverySync(t *testing.T) {
 				}
 				return nil
 			})
-			db := run(t, errorfs.Wrap(mem, hook), Options{WALSegmentBytes: 4 << 10, CheckpointBytes: 16 << 10})
+			db := run(t, errorfs.Wrap(mem, hook), Options{WALSegmentBytes: 4 << 10, CheckpointBytes: 16 << 10, SeriesBytes: seriesBytes})
 			refs := map[series.Ref]int{}
 			for i := range nSeries {
 				l.labels = append(l.labels, series.FromStrings("__name__", "m", "i", fmt.Sprint(i)))
@@ -122,7 +124,7 @@ func TestPowerLossAtEverySync(t *testing.T) {
 				if !*thorough && i >= firstCrashes && rng.IntN(len(crashes)) >= sampledCrashes {
 					continue
 				}
-				again := run(t, c.fs, Options{WALSegmentBytes: 4 << 10})
+				again := run(t, c.fs, Options{WALSegmentBytes: 4 << 10, SeriesBytes: seriesBytes})
 				all := readAll(t, again.DB)
 				for s, want := range l.expect(c.acked, refs) {
 					have := all[string(l.labels[s])]

@@ -314,6 +314,7 @@ func (db *DB) openHead(ctx context.Context) error {
 		OutOfOrderWindow: milliseconds(db.opts.OutOfOrderWindow),
 		SlotMillis:       db.opts.Slot.Milliseconds(),
 		MaxExemplars:     db.opts.MaxExemplars,
+		Bytes:            db.opts.SeriesBytes,
 		Spill: head.SpillOptions{
 			FS: db.opts.FS, Dir: db.path(buildDir), Bytes: db.opts.ClosedBytes, Paused: db.spillPaused,
 			Reread: db.reread, Restored: db.opts.Events.Restored,

@@ -149,13 +149,14 @@ func (db *DB) flushOnce(ctx context.Context, before int64) (err error) {
 		db.head.DrawLine(before)
 		db.maintenance.line = line{before: before, segment: segment}
 	}
+	width := db.flushWidth(before)
 	f := db.head.StartFlush(before)
 	defer func() {
 		if err != nil {
 			f.Abort()
 		}
 	}()
-	builders, err := db.build(ctx, f, flushCursor{before: before, segment: segment})
+	builders, err := db.build(ctx, f, flushCursor{before: before, segment: segment}, width)
 	if err != nil {
 		return err
 	}

@@ -65,6 +65,9 @@ type Options struct {
 	// LateBytes is the size of chunks for slots already flushed that triggers another flush, so that a backfill does not
 	// fill the memory; default 96 MiB.
 	LateBytes int64
+	// SeriesBytes is the memory for the series of the head, with their open chunks. Beyond it chunks are closed earlier. It also
+	// bounds the buffers of a replay and of a flush. 0 means no limit.
+	SeriesBytes int64
 	// ClosedBytes is the memory for closed chunks of the head. Beyond it they wait for their flush in files, which costs
 	// another write of them. Default 32 MiB: an hour of 100,000 series.
 	ClosedBytes int64
@@ -138,6 +141,8 @@ type ReplayInfo struct {
 	Damaged  int
 	Lost     int    // intact records that can't be decoded because they depend on corrupt ones
 	LostFrom uint64 // segment of the first of them
+	// ExcessBytes is by how much the head exceeds Options.SeriesBytes and Options.ClosedBytes, since nothing is skipped.
+	ExcessBytes int64
 	Duration time.Duration
 }
 

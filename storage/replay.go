@@ -98,7 +98,7 @@ func (db *DB) replay(ctx context.Context, ms flushCursors) (ReplayInfo, error) {
 	db.maintenance.staleLog = ms.keep(stats.Checkpoint) != nil
 
 	info.Segments, info.Records, info.Damaged = stats.Segments, stats.Records, stats.Damaged
-	info.Series = db.head.Stats().Series
+	info.Series, info.ExcessBytes = db.head.Stats().Series, db.excessBytes()
 	return info, nil
 }
 

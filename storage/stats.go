@@ -57,10 +57,3 @@ func (db *DB) OutOfOrder() int64 { return db.head.OutOfOrder() }
 func (db *DB) ActiveWith(ls series.Labels, shards *series.ShardSet) int {
 	return db.head.ActiveWith(ls, shards)
 }
-
-// LabelBytes returns about how much memory the labels of the head's series need. The head stores each label once, but a flush
-// has the complete labels of one range of shards at a time.
-func (db *DB) LabelBytes() int64 {
-	stored, expanded := db.head.LabelBytes()
-	return stored + expanded>>flushBits(db.head.Active(), db.ShardBits())
-}

@@ -29,6 +29,8 @@ type Builder struct {
 	minT   int64
 	maxT   int64
 	gauge  bool
+	state  int32 // memory of open and app, without the data
+	cost   int32 // see ShortCost
 	closed []Chunk
 }
 
@@ -58,15 +60,18 @@ func (b *Builder) LastT() int64 {
 
 // Allocated returns the number of bytes held by the open chunk and the closed ones.
 func (b *Builder) Allocated() int {
-	n := b.xor.Allocated()
+	n := b.xor.Allocated() + closedBytes*cap(b.closed)
 	if b.open != nil {
-		n += cap(b.open.Bytes())
+		n += int(b.state) + cap(b.open.Bytes())
 	}
 	for _, c := range b.closed {
 		n += len(c.Data)
 	}
 	return n
 }
+
+// ShortCost returns the ShortCost of the last sample that began a chunk, or added buckets to one.
+func (b *Builder) ShortCost() int { return int(b.cost) }
 
 // Append encodes a sample. If the sample is inconsistent it returns an error and the builder does not change. The sample is
 // neither kept nor modified.
@@ -124,7 +129,7 @@ func (b *Builder) begin(enc Encoding, t int64) error {
 	if err != nil {
 		return fmt.Errorf("begin a chunk: %w", err)
 	}
-	b.enc, b.open, b.app, b.minT, b.gauge = enc, open, app, t, false
+	b.enc, b.open, b.app, b.minT, b.gauge, b.state = enc, open, app, t, false, 0
 	return nil
 }
 
@@ -161,10 +166,13 @@ func (b *Builder) appendOther(s series.Sample) {
 		enc := b.enc
 		gauge := b.gauge
 		b.cut()
-		b.enc, b.minT, b.gauge = enc, s.T, gauge
+		b.enc, b.minT, b.gauge, b.state = enc, s.T, gauge, 0
 	}
 	if next != nil {
 		b.open = next
+	}
+	if next != nil || b.state == 0 { // Only a new chunk, or one that was recoded, has other buckets.
+		b.state, b.cost = max(b.state, int32(appenderBytes(s))), int32(ShortCost(s))
 	}
 	b.app, b.maxT = app, s.T
 }

@@ -70,15 +70,19 @@ func (o *Open) Allocated() int { return cap(o.words) }
 
 // Append adds a sample. The caller must begin a new chunk at MaxSamples, pass ascending timestamps, and none that is more
 // than 49 days after the first.
-func (o *Open) Append(t int64, v float64) {
+func (o *Open) Append(t int64, v float64) { o.AppendUpTo(t, v, MaxSamples) }
+
+// AppendUpTo is Append for a chunk that the caller closes at length samples, so that no memory is reserved for more. It returns
+// by how much Allocated has grown.
+func (o *Open) AppendUpTo(t int64, v float64, length int) (grown int) {
 	if t-o.t == int64(o.step) && math.Float64bits(v) == o.last && o.drift == 0 && o.mode.Quiet() {
 		o.t = t
 		o.span += o.step
 		o.n++
 		o.run++
-		return
+		return 0
 	}
-	o.append(t, v)
+	return o.append(t, v, length)
 }
 
 // AppendShort is Append for a chunk that may be closed long before it is full. It is slower, and reserves no memory ahead.
@@ -89,7 +93,7 @@ func (o *Open) AppendShort(t int64, v float64) {
 }
 
 // append is put for the common samples, whose bits it writes at once. It leaves the others to put.
-func (o *Open) append(t int64, v float64) {
+func (o *Open) append(t int64, v float64, length int) (grown int) {
 	var (
 		x           uint64 // The bits before the value.
 		n           uint
@@ -102,13 +106,11 @@ func (o *Open) append(t int64, v float64) {
 		u, k := uint64(rest<<1^rest>>63), uint(drift/4)
 		q := uint(min(u>>k, delta.RestZeros))
 		if x, n = (u&(1<<k-1)<<1|1)<<q, q+1+k; q == delta.RestZeros {
-			o.appendAny(t, v)
-			return
+			return o.appendAny(t, v)
 		}
 		step, drift = delta.AfterRest(step, drift, u, rest)
 	} else if o.n < 2 || after != step || mode.Quiet() {
-		o.appendAny(t, v)
-		return
+		return o.appendAny(t, v)
 	}
 	if busy := mode.Busy(); !busy && now == o.last {
 		n, mode = n+1, mode.Same()
@@ -118,8 +120,7 @@ func (o *Open) append(t int64, v float64) {
 		}
 		code, size, next := mode.Code(o.last, v)
 		if size == 0 || n+size > 64 {
-			o.appendAny(t, v)
-			return
+			return o.appendAny(t, v)
 		}
 		x, n, mode = x|code<<(n&63), n+size, next
 	}
@@ -128,15 +129,18 @@ func (o *Open) append(t int64, v float64) {
 	o.n++
 	if used := uint(o.used); used+n < 64 {
 		o.word, o.used = o.word|x<<(used&63), uint8(used+n)
-		return
+		return 0
 	}
-	if len(o.words) == cap(o.words) && o.n >= foresee {
-		o.reserve()
+
+	had := cap(o.words)
+	if len(o.words) == had && o.n >= foresee {
+		o.reserve(length)
 	}
 	var w delta.Writer
 	o.open(&w)
 	w.Put(x, n)
 	o.keep(&w)
+	return cap(o.words) - had
 }
 
 // foresee is the number of samples from which the size of the full chunk is estimated.
@@ -144,18 +148,20 @@ const foresee = 16
 
 // reserve makes room for the full chunk, if it goes on as it began. Growing in steps would leave more garbage, and gaps in the
 // allocator's memory of each size.
-func (o *Open) reserve() {
+func (o *Open) reserve(length int) {
 	have := len(o.words)
-	rest := max(have*(MaxSamples-int(o.n))/int(o.n), 8)
+	rest := max(have*(length-int(o.n))/int(o.n), 8)
 	words := slices.Grow([]byte(nil), have+rest+rest/16)
 	o.words = append(words[:0:cap(words)&^7], o.words...)
 }
 
-func (o *Open) appendAny(t int64, v float64) {
+func (o *Open) appendAny(t int64, v float64) (grown int) {
+	had := cap(o.words)
 	var w delta.Writer
 	o.open(&w)
 	o.put(&w, t, v)
 	o.keep(&w)
+	return cap(o.words) - had
 }
 
 // open makes w continue the chunk. It sets each field by itself: copying a Writer right after it was made takes longer than
@@ -239,6 +245,11 @@ func (o *Open) putNext(w *delta.Writer, after uint32, v float64, same bool) {
 // AppendRun appends samples as Append would, as long as their timestamps ascend and are before end, and returns the number
 // appended. The caller must ensure that they fit into the chunk.
 func (o *Open) AppendRun(ts []int64, vs []float64, end int64) (n int) {
+	return o.AppendRunUpTo(ts, vs, end, MaxSamples)
+}
+
+// AppendRunUpTo is AppendRun for a chunk that the caller closes at length samples.
+func (o *Open) AppendRunUpTo(ts []int64, vs []float64, end int64, length int) (n int) {
 	vs = vs[:len(ts)]
 	for n < len(ts) && ts[n] < end && (o.n == 0 || ts[n] > o.t) {
 		if o.drift == 0 && o.mode.Quiet() {
@@ -247,7 +258,7 @@ func (o *Open) AppendRun(ts []int64, vs []float64, end int64) (n int) {
 				continue
 			}
 		}
-		o.append(ts[n], vs[n])
+		o.append(ts[n], vs[n], length)
 		n++
 	}
 	return n
@@ -328,6 +339,13 @@ func (o *Open) Reset() { *o = Open{words: o.words[:0], t: o.t} }
 
 // Free empties o, and gives up its memory.
 func (o *Open) Free() { *o = Open{t: o.t} }
+
+// Trim gives up the memory that is reserved for further samples.
+func (o *Open) Trim() {
+	if len(o.words) < cap(o.words) {
+		o.words = append(make([]byte, 0, len(o.words)), o.words...)
+	}
+}
 
 // Resume makes an empty o continue c.
 func (o *Open) Resume(c Chunk) error {

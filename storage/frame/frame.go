@@ -90,3 +90,15 @@ func (f *Frame) Reset() {
 
 // Samples returns the number of samples of all kinds.
 func (f *Frame) Samples() int { return len(f.Refs) + len(f.Histograms) }
+
+// Allocated returns about the memory that the frame holds, including what it keeps for reuse.
+func (f *Frame) Allocated() int {
+	// An element of the other columns takes up to this much, without what it refers to.
+	const elementBytes = 64
+	n := cap(f.body) + 8*(cap(f.Refs)+cap(f.Times)+cap(f.Values)+cap(f.Starts)) +
+		elementBytes*(cap(f.Series)+cap(f.Histograms)+cap(f.Exemplars)+cap(f.Metadata))
+	for _, h := range f.Histograms {
+		n += series.Sample{H: h.H, FH: h.FH}.HistogramBytes()
+	}
+	return n
+}

@@ -99,6 +99,7 @@ func (h *Head) newBatch(f *frame.Frame) *batch {
 // finish adds the batch's counts to those of the head and releases the batch.
 func (b *batch) finish() []frame.Rejected {
 	h := b.head
+	b.keepBudget()
 	b.settle()
 	if len(b.changes) > 0 {
 		h.slots.apply(b.changes)
@@ -198,6 +199,7 @@ func (b *batch) runs(order []uint32) {
 			p.mu.Lock()
 			b.run(p, order[:n])
 			p.mu.Unlock()
+			b.checkGrowth()
 		} else {
 			for _, i := range order[:n] {
 				b.reject(int(i), frame.UnknownRef)
@@ -220,10 +222,12 @@ func (b *batch) run(p *page, order []uint32) {
 		if last := a.LastT(); c.gate.Load() == ref.Generation() && t > last && last >= b.start && t < b.end &&
 			uint(a.Len()-1) < uint(p.full(j)-1) && (len(starts) == 0 || starts[i] == 0) {
 			if end := at + longRun - 1; end < len(order) && refs[order[end]] == ref && len(starts) == 0 {
-				at += b.series(a, order[at:], p.full(j)) - 1
+				at += b.series(p, j, order[at:]) - 1
 				continue
 			}
-			a.Append(t, values[i])
+			if grown := a.AppendUpTo(t, values[i], int(p.length)); grown != 0 {
+				b.tally.openBytes += int64(grown)
+			}
 			b.quick++
 			b.maxTime, b.minTime = max(b.maxTime, t), min(b.minTime, t)
 			continue
@@ -244,13 +248,16 @@ const longRun = 4
 // series appends the first sample, which can take the fast path, and those of its series that follow it in the frame and can
 // take it too. It returns their number. Such frames come from a backlog or an import, whose chunks may be flushed before a query
 // reads them. So full ones are left for Shrink.
-func (b *batch) series(a *chunk.Open, order []uint32, full int) int {
+func (b *batch) series(p *page, j uint32, order []uint32) int {
+	a := &p.mu.cells[j].open
 	f, first, n := b.frame, int(order[0]), 1
-	order = order[:min(len(order), full-a.Len())]
+	order = order[:min(len(order), p.full(j)-a.Len())]
 	for ref := f.Refs[first]; n < len(order) && int(order[n]) == first+n && f.Refs[first+n] == ref; {
 		n++
 	}
-	n = a.AppendRun(f.Times[first:first+n], f.Values[first:first+n], b.end)
+	had := a.Allocated()
+	n = a.AppendRunUpTo(f.Times[first:first+n], f.Values[first:first+n], b.end, int(p.length))
+	b.tally.openBytes += int64(a.Allocated() - had)
 	b.quick, b.hasty = b.quick+int64(n), true
 	b.maxTime, b.minTime = max(b.maxTime, a.LastT()), min(b.minTime, f.Times[first])
 	return n
@@ -269,6 +276,7 @@ func (b *batch) histogram(i int) {
 		p.mu.Lock()
 		reason = b.put(p, hs.Ref, series.Sample{T: hs.T, ST: hs.ST, H: hs.H, FH: hs.FH})
 		p.mu.Unlock()
+		b.checkGrowth()
 	}
 	if reason != 0 {
 		b.reject(len(b.frame.Refs)+i, reason)

@@ -144,7 +144,7 @@ func (h *Head) renameLocked(ref series.Ref, d frame.SeriesDef) error {
 	}
 	h.directory.mu.Lock()
 	p.mu.Lock()
-	fp, sd, was := p.mu.fps[j], p.side(j), p.mu.cells[j].open
+	fp, sd, cost, was := p.mu.fps[j], p.side(j), p.cost(j), p.mu.cells[j].open
 	chunks, late := p.takeClosed(j), p.takeLateChunk(j)
 	p.clear(j)
 	p.mu.Unlock()
@@ -156,6 +156,7 @@ func (h *Head) renameLocked(ref series.Ref, d frame.SeriesDef) error {
 	p, j = h.page(d.Ref.Index()), d.Ref.Index()%pageSeries
 	p.mu.Lock()
 	p.setSide(j, sd)
+	p.setCost(j, cost)
 	if late.open != nil {
 		p.addLateChunk(j, late)
 	}

@@ -29,6 +29,12 @@ func (d *directory) len() int {
 	return d.mu.used
 }
 
+func (d *directory) bytes() int64 {
+	d.mu.RLock()
+	defer d.mu.RUnlock()
+	return 8 * int64(len(d.mu.slots))
+}
+
 // findLocked returns the index of the series with the fingerprint for which is returns true.
 func (d *directory) findLocked(fp series.Fingerprint, is func(index uint32) bool) (uint32, bool) {
 	if d.mu.used == 0 {

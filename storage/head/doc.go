@@ -28,6 +28,15 @@
 // can take the rest of the slot is not closed early, so at an interval of a minute a slot has one chunk. All series close a
 // chunk when a slot begins, but that only copies it: the last chunk of a slot waits for its flush as it is.
 //
+// # The budget
+//
+// The head counts the memory of open chunks, of buffers for late samples and of exemplars whenever one of them grows or is freed,
+// and estimates that of its series from a few totals (memory.go). A batch that takes the sum beyond Options.Bytes frees memory
+// itself, between two pages (budget.go): it halves the length of the chunks in the pages that take the most, down to
+// chunk.ShortSamples, closes those that are longer, and frees what the others had reserved. Shrink doubles the lengths again when
+// there is room. The head rejects nothing for memory. It reports what its series need at the shortest length, so that the write
+// path can refuse new ones.
+//
 // # Spilled chunks
 //
 // Closed chunks of two hours would be most of a series' memory. When they exceed Options.Spill.Bytes, Spill moves those of one
@@ -44,7 +53,8 @@
 //
 // A replica that catches up gets late samples for all its series, one at a time. So the buffers have a budget of 32 bytes for each series
 // of the head. Beyond it a late chunk is full at 30 samples and a list at 4, and Shrink closes the buffers that have stopped growing. It is
-// no hard limit, since chunks of single samples would take more memory than the buffers, and be slow to read.
+// no hard limit, since chunks of single samples would take more memory than the buffers, and be slow to read. But if the head exceeds
+// Options.Bytes, and the buffers take a quarter of that, they are closed however few samples they have.
 //
 // Duplicates are dropped: at once if the sample equals the last one, is in its buffer or would be the first there, otherwise when the
 // buffer is encoded. Only a limited number of chunks in memory is searched for them, so that a duplicate may stay until the flush
@@ -80,5 +90,5 @@
 // # Concurrency
 //
 // A Head is safe for concurrent use, but LoadCheckpoint and Replay must come before anything else except Spill. Locks are taken
-// in this order: flush, restorer, creation, spiller, directory, index, page. Nothing blocks while holding a page's lock.
+// in this order: flush, restorer, creation, budget, spiller, directory, index, page. Nothing blocks while holding a page's lock.
 package head

@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"unicode/utf8"
 
 	"github.com/RoaringBitmap/roaring/v2"
@@ -21,11 +22,15 @@ type ExemplarSeries = frame.ExemplarSeries
 // maxExemplarRunes limits the total length of an exemplar's label names and values, as in OpenMetrics.
 const maxExemplarRunes = 128
 
+// exemplarBytes is the memory of an exemplar without its labels: its place in the ring, and at most one entry in the map.
+const exemplarBytes = 80
+
 // exemplars keeps the newest exemplars of all series in a ring buffer, dropping the oldest by arrival. The exemplars of a
 // series are accepted only in order of (time, value, labels), so that comparing with the last one finds duplicates.
 type exemplars struct {
-	room int
-	mu   struct {
+	room  int
+	bytes atomic.Int64 // memory of those in the ring
+	mu    struct {
 		sync.Mutex
 		ring []frame.Exemplar
 		next int                // index of the oldest once the ring is full
@@ -80,6 +85,7 @@ func (e *exemplars) add(m *metrics, t *tally, x frame.Exemplar) frame.Reason {
 	if len(e.mu.ring) < e.room {
 		e.mu.last[x.Ref] = len(e.mu.ring)
 		e.mu.ring = append(e.mu.ring, x)
+		e.grow(t, exemplarBytes+cap(x.Labels))
 		return 0
 	}
 	at := e.mu.next
@@ -87,9 +93,17 @@ func (e *exemplars) add(m *metrics, t *tally, x frame.Exemplar) frame.Reason {
 		delete(e.mu.last, old)
 	}
 	m.exemplarsEvicted.Inc()
+	e.grow(t, cap(x.Labels)-cap(e.mu.ring[at].Labels))
 	e.mu.ring[at], e.mu.last[x.Ref] = x, at
 	e.mu.next = (at + 1) % e.room
 	return 0
+}
+
+func (e *exemplars) grow(t *tally, bytes int) {
+	if bytes != 0 {
+		e.bytes.Add(int64(bytes))
+		t.exemplarBytes += int64(bytes)
+	}
 }
 
 func compareExemplars(a, b frame.Exemplar) int {

@@ -53,12 +53,14 @@ func (h *Head) StartFlush(before int64) *Flush {
 
 func (b *batch) setAside(p *page, j uint32, before int64) {
 	if first, _, ok := p.openRange(j); ok && first < before {
+		had := p.openBytes(j)
 		b.closeOpen(p, j, true)
+		b.tally.openBytes += p.openBytes(j) - had
 	}
 	if before > noTime && p.hasLate(j, noTime, before-1) {
 		b.closeLate(p, j)
 	}
-	p.dropIdleSide(j)
+	b.dropIdleSide(p, j)
 	for c := range p.closed(j) {
 		if c.minT() < before {
 			c.setFlushing(true)

@@ -32,6 +32,7 @@ type Head struct {
 	generation atomic.Uint32
 
 	slots       slots
+	budget      budget
 	spiller     spiller
 	restorer    restorer
 	maxTime     atomic.Int64
@@ -59,6 +60,7 @@ func New(opts Options) *Head {
 	h.generation.Store(1)
 	h.maxTime.Store(noTime)
 	h.slots.init(opts.SlotMillis)
+	h.budget.room.Store(opts.Bytes)
 	h.spiller.room.Store(opts.Spill.Bytes)
 	h.spiller.due = make(chan struct{}, 1)
 	h.exemplars.init(opts.MaxExemplars)

@@ -202,7 +202,9 @@ func TestRandomAgainstModel(t *testing.T) {
 	testenv.NoRace(t)
 	for seed := range uint64(6) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			h := head.New(options())
+			o := options()
+			o.Bytes = int64(seed % 2) // With 1, chunks are as short as they can be.
+			h := head.New(o)
 			src := newSource(t, h, seed, 40)
 			want, flushed := model{}, model{}
 			for step := range 120 {
@@ -211,8 +213,9 @@ func TestRandomAgainstModel(t *testing.T) {
 					flushSome(t, h, src, want, flushed)
 				}
 				if step%10 == 7 {
-					h = reload(t, h, src.rng)
+					h = reloadWith(t, h, src.rng, o)
 				}
+				requireCounted(t, h)
 				if step%6 == 0 {
 					got := contents(t, h)
 					for ls, times := range flushed {
@@ -232,6 +235,8 @@ func TestRandomAgainstModel(t *testing.T) {
 			require.Zero(t, h.GC())
 			require.Equal(t, 40, h.GC())
 			require.Zero(t, h.Active())
+			m := h.Memory()
+			require.Equal(t, [3]int64{}, [3]int64{m.Open, m.Late, m.Costs})
 		})
 	}
 }
@@ -275,9 +280,14 @@ func records(t testing.TB, h *head.Head) (out [][]byte) {
 // reload writes a checkpoint and loads its records into a new head, in random order.
 func reload(t testing.TB, h *head.Head, rng *rand.Rand) *head.Head {
 	t.Helper()
+	return reloadWith(t, h, rng, options())
+}
+
+func reloadWith(t testing.TB, h *head.Head, rng *rand.Rand, o head.Options) *head.Head {
+	t.Helper()
 	recs := records(t, h)
 	rng.Shuffle(len(recs), func(i, j int) { recs[i], recs[j] = recs[j], recs[i] })
-	again := head.New(options())
+	again := head.New(o)
 	for _, r := range recs {
 		require.NoError(t, again.LoadCheckpoint(r, nil))
 	}

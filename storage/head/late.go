@@ -95,18 +95,7 @@ func (b *batch) addToList(p *page, j uint32, s series.Sample) {
 }
 
 // sizeOf returns about the memory of a sample in a list.
-func sizeOf(s series.Sample) int64 {
-	const histogramBytes, word = 176, 8 // A bucket, a span and a bound each take a word.
-	switch {
-	case s.H != nil:
-		h := s.H
-		return sampleBytes + histogramBytes +
-			word*int64(len(h.PositiveSpans)+len(h.NegativeSpans)+len(h.PositiveBuckets)+len(h.NegativeBuckets)+len(h.CustomValues))
-	case s.FH != nil:
-		return sampleBytes + int64(s.FH.Size())
-	}
-	return sampleBytes
-}
+func sizeOf(s series.Sample) int64 { return sampleBytes + int64(s.HistogramBytes()) }
 
 // replaces counts a late sample for whose time a buffer has one, and reports whether it wins over that.
 func (b *batch) replaces(s, old series.Sample) bool {
@@ -217,7 +206,7 @@ func (b *batch) closeList(p *page, j uint32) {
 		return
 	}
 	p.side(j).late = nil
-	p.dropIdleSide(j)
+	b.dropIdleSide(p, j)
 	for _, s := range late {
 		b.tally.lateBytes -= sizeOf(s)
 	}

@@ -98,9 +98,12 @@ func (h *Head) loadSeries(body []byte, keep func(t int64) bool) error {
 		p.mu.Lock()
 		var err error
 		if p.mu.cells[j].gen == e.ref.Generation() {
+			had := p.openBytes(j)
 			err = b.restore(p, j, e)
+			b.tally.openBytes += p.openBytes(j) - had
 		}
 		p.mu.Unlock()
+		b.checkGrowth()
 		if err != nil {
 			return fmt.Errorf("%w: series %s: %w", errRecord, e.labels, err)
 		}
@@ -180,6 +183,11 @@ func (b *batch) restore(p *page, j uint32, e entry) error {
 	f := b.slotStats(floorSlot(e.open.MinT, b.head.opts.SlotMillis))
 	f.samples += int64(e.open.Samples)
 	f.minT = min(f.minT, e.open.MinT)
+
+	b.raiseCost(p, j)
+	if p.length < chunk.MaxSamples { // The chunk may be from a time with more memory.
+		b.fitLength(p, j)
+	}
 	return nil
 }
 

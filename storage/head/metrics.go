@@ -16,9 +16,12 @@ type tally struct {
 	closed    int64 // chunks
 	stored    int64 // bytes of memory that they took
 	lateBytes int64 // growth of the buffers for late samples
+	openBytes int64 // growth of the open chunks
+	costs     int64 // growth of the series' costs
 	rejected  [frame.BadSample + 1]int64
 
 	exemplars, exemplarDuplicates int64
+	exemplarBytes                 int64 // growth of their memory
 }
 
 func (t *tally) count(s series.Sample) {
@@ -39,10 +42,14 @@ type metrics struct {
 	metadataEvicted               prometheus.Counter
 
 	spillErrors prometheus.Counter
+	shortened   prometheus.Counter
 
 	closed    atomic.Int64 // chunks
 	spilled   atomic.Int64 // bytes of files
 	lateBytes atomic.Int64 // memory of the buffers for late samples
+	openBytes atomic.Int64 // memory of the open chunks
+	costs     atomic.Int64 // sum of sides.costs
+	sheets    atomic.Int64
 }
 
 func newMetrics(reg prometheus.Registerer, h *Head) *metrics {
@@ -75,6 +82,11 @@ func newMetrics(reg prometheus.Registerer, h *Head) *metrics {
 		func() float64 { return float64(m.spilled.Load()) })
 	gauge("out_of_order_buffer_bytes", "Memory of the buffers in which out-of-order samples wait until they are encoded as chunks.",
 		func() float64 { return float64(m.lateBytes.Load()) })
+	gauge("open_chunk_bytes", "Memory of the open chunks, to which samples are appended.",
+		func() float64 { return float64(m.openBytes.Load()) })
+	gauge("bytes", "Memory of the series in the head, with their index, open chunks, out-of-order buffers and exemplars, but without closed chunks.",
+		func() float64 { return float64(h.Memory().Total()) })
+	m.shortened = counter("shortenings_total", "Times that the chunks of a page of 256 series were made shorter to save memory.")
 	m.spillErrors = counter("spilled_read_errors_total", "Failed reads of spill files. The chunks are then restored from the write-ahead log.")
 	gauge("max_time_seconds", "Newest timestamp ever appended; 0 before the first.", func() float64 {
 		t, _ := h.MaxTime()
@@ -124,5 +136,4 @@ func (m *metrics) add(t *tally) {
 		}
 	}
 	m.closed.Add(t.closed)
-	m.lateBytes.Add(t.lateBytes)
 }

@@ -23,6 +23,9 @@ type Options struct {
 	// MaxMetadata is the number of metric families with metadata; beyond it the least recently updated is dropped. Default:
 	// 50,000.
 	MaxMetadata int
+	// Bytes is the memory for series: all of Memory.Total. Beyond it open chunks get shorter. Nothing is rejected for it, so
+	// the head exceeds it if that is not enough. 0 means no limit.
+	Bytes int64
 	// Spill says where closed chunks go that don't fit into memory.
 	Spill SpillOptions
 	// Changes records the times of appended samples, once they can be selected; may be nil.

@@ -14,8 +14,11 @@ const pageSeries = 256
 // page has the series of 256 neighbouring indexes. The memory that an append needs is contiguous and separate, so that
 // frames in order of arrival access memory sequentially. Its size is just below one of the allocator's classes.
 type page struct {
-	// early is the number of samples by which the first chunk of a series in a slot is shorter than a full one.
+	// early is the number of samples by which the first chunk of a series in a slot is shorter than one of chunk.MaxSamples.
 	early uint8
+	// length is the number of samples in a full chunk, and firstLength that in the first one of a slot. mu guards both, but
+	// has no room for them in the cache line of the lock.
+	length, firstLength uint8
 
 	mu struct {
 		sync.Mutex
@@ -27,10 +30,10 @@ type page struct {
 		fps   [pageSeries]series.Fingerprint
 		// newest has the newest closed chunk of each series that is in memory; see page.closed.
 		newest [pageSeries]place
-		sides  *[pageSeries]*side // nil until a series needs one
-		late   *lateChunks        // nil if there are none
-		lately members            // got a late sample since the last Shrink
-		idle   members            // had no samples at the last GC
+		sides  *sides      // nil until a series needs one
+		late   *lateChunks // nil if there are none
+		lately members     // got a late sample since the last Shrink
+		idle   members     // had no samples at the last GC
 		// behind: all samples of the series are before the line, or arrived after it was drawn.
 		behind members
 		slabs  slabs
@@ -39,19 +42,28 @@ type page struct {
 	}
 }
 
-// leastFull is the least number of samples at which a chunk is closed for its length.
+// leastFull is the least number of samples at which a chunk is closed for its length, unless memory is short.
 const leastFull = chunk.MaxSamples / 2
 
 func newPage(number int) *page {
-	return &page{early: uint8(number % (chunk.MaxSamples - leastFull + 1))}
+	p := &page{early: uint8(number % (chunk.MaxSamples - leastFull + 1))}
+	p.setLength(chunk.MaxSamples)
+	return p
+}
+
+// setLength sets the number of samples in a full chunk, within its bounds.
+func (p *page) setLength(length int) {
+	length = min(max(length, chunk.ShortSamples), chunk.MaxSamples)
+	first := max(length-int(p.early)*length/chunk.MaxSamples, chunk.ShortSamples)
+	p.length, p.firstLength = uint8(length), uint8(first)
 }
 
 // full returns the number of samples at which the open chunk of a series is full.
 func (p *page) full(j uint32) int {
 	if p.mu.staggered.has(j) {
-		return chunk.MaxSamples
+		return int(p.length)
 	}
-	return chunk.MaxSamples - int(p.early)
+	return int(p.firstLength)
 }
 
 // cell has what the fast path needs. gen and the fingerprint are written while holding both the directory's and the page's
@@ -82,6 +94,13 @@ type side struct {
 	late    []series.Sample // those that its late chunk does not take: by time, one for each timestamp
 }
 
+// sides has those of a page.
+type sides struct {
+	list [pageSeries]*side
+	// costs has the highest chunk.ShortCost of each series so far. It outlasts a side, which a flush may free between two samples.
+	costs [pageSeries]int32
+}
+
 // lastT returns the time of the newest sample in order.
 func (p *page) lastT(j uint32) int64 { return p.mu.cells[j].open.LastT() }
 
@@ -90,7 +109,7 @@ func (p *page) side(j uint32) *side {
 	if p.mu.sides == nil {
 		return nil
 	}
-	return p.mu.sides[j]
+	return p.mu.sides.list[j]
 }
 
 func (p *page) setSide(j uint32, sd *side) {
@@ -98,9 +117,9 @@ func (p *page) setSide(j uint32, sd *side) {
 		if sd == nil {
 			return
 		}
-		p.mu.sides = new([pageSeries]*side)
+		p.mu.sides = &sides{}
 	}
-	p.mu.sides[j] = sd
+	p.mu.sides.list[j] = sd
 }
 
 func (p *page) needSide(j uint32) *side {
@@ -111,9 +130,11 @@ func (p *page) needSide(j uint32) *side {
 }
 
 // dropIdleSide frees the side of a series if it has no samples.
-func (p *page) dropIdleSide(j uint32) {
+func (b *batch) dropIdleSide(p *page, j uint32) {
 	if p.builder(j) == nil && len(p.lateList(j)) == 0 {
+		had := p.openBytes(j)
 		p.setSide(j, nil)
+		b.tally.openBytes += p.openBytes(j) - had
 	}
 }
 
@@ -201,6 +222,7 @@ func (p *page) setGate(j uint32) {
 func (p *page) clear(j uint32) {
 	p.mu.fps[j], p.mu.newest[j] = 0, 0
 	p.setSide(j, nil)
+	p.setCost(j, 0)
 	p.mu.staggered.set(j, false)
 	p.mu.idle.set(j, false)
 	p.mu.behind.set(j, false)

@@ -9,6 +9,6 @@ import (
 
 // The allocator's next size class would cost 11 bytes more for each series.
 func TestPageFitsItsSizeClass(t *testing.T) {
-	const class, header = 21760, 8
-	require.LessOrEqual(t, unsafe.Sizeof(page{}), uintptr(class-header))
+	const header = 8
+	require.LessOrEqual(t, unsafe.Sizeof(page{}), uintptr(pageBytes-header))
 }

@@ -49,7 +49,12 @@ func (b *batch) put(p *page, ref series.Ref, s series.Sample) frame.Reason {
 	b.enter(s.T)
 	var reason frame.Reason
 	if s.T > p.lastT(j) {
+		had := p.openBytes(j)
 		reason = b.inOrder(p, j, s)
+		if grown := p.openBytes(j) - had; grown != 0 {
+			b.tally.openBytes += grown
+			b.raiseCost(p, j)
+		}
 	} else {
 		if b.isLive && s.T >= b.oldest {
 			b.watchCollision(p, ref, s)
@@ -77,12 +82,12 @@ func (b *batch) inOrder(p *page, j uint32, s series.Sample) frame.Reason {
 	case n >= p.full(j):
 		// A chunk that can take the rest of the slot stays open, since the last one is closed without being encoded.
 		p.mu.staggered.set(j, true)
-		if step := (last - first) / int64(n-1); int64(chunk.MaxSamples-n)*step < b.end-s.T {
+		if step := (last - first) / int64(n-1); int64(int(p.length)-n)*step < b.end-s.T {
 			b.closeOpen(p, j, false)
 		}
 	}
 	if builder := p.builder(j); plain(s) && builder == nil {
-		a.Append(s.T, s.V)
+		a.AppendUpTo(s.T, s.V, int(p.length))
 	} else {
 		if builder == nil {
 			builder = p.needBuilder(j)
@@ -114,7 +119,7 @@ func (b *batch) pushTaken(p *page, j uint32) {
 }
 
 // closeOpen closes the open chunk of either kind, and re-encodes it in less space if it stays for long. The last one of a slot
-// is not encoded: its flush will soon do that.
+// is not encoded: its flush will soon do that. The caller counts the change of p.openBytes.
 func (b *batch) closeOpen(p *page, j uint32, last bool) {
 	full := !last && p.openLen(j) >= leastFull
 	forShrink := full && b.hasty

@@ -208,10 +208,13 @@ func (h *Head) publishLocked(defs []frame.SeriesDef, prints []series.Fingerprint
 	for len(defs) > 0 {
 		n := min(len(defs), publishBatch)
 		entries = entries[:0]
+		size := 0
 		for _, d := range defs[:n] {
 			entries = append(entries, index.Entry{ID: d.Ref.Index(), Labels: d.Labels})
 			h.needPageLocked(d.Ref.Index())
+			size += maxSeriesBytes + len(d.Labels)
 		}
+		h.budget.room.Add(-int64(size))
 		h.index.Add(entries...)
 		h.directory.mu.Lock()
 		for i, d := range defs[:n] {
@@ -254,6 +257,8 @@ func (h *Head) forgetLocked(refs []series.Ref) (gone int) {
 		p.mu.Lock()
 		if p.mu.cells[j].gen == ref.Generation() && p.empty(j) {
 			h.directory.removeLocked(p.mu.fps[j], ref.Index())
+			h.metrics.openBytes.Add(-p.openBytes(j))
+			h.metrics.costs.Add(-int64(p.cost(j)))
 			p.clear(j)
 			ids.Add(ref.Index())
 		}

@@ -23,27 +23,32 @@ type Replay struct {
 	next    *frame.Frame   // to be filled
 	filling *group
 	free    chan *group
+	// groupBytes is the size at which a group is full.
+	groupBytes int64
 }
 
 // group is some frames being processed by the workers.
 type group struct {
 	frames []*frame.Frame // Beyond the first n is memory for later ones.
 	n      int
-	floats int // their size
+	bytes  int64 // their memory
 	left   atomic.Int32
 }
 
-// Limits of a group. There are two, of some 13 MB each, and the workers have a copy of one.
+// Limits of a group. There are two, and the workers have a copy of one.
 const (
-	groupFloats = 512 << 10
+	maxGroupBytes = 16 << 20
+	// groupShare is the part of Options.Bytes that a group may take.
+	groupShare  = 16
 	groupFrames = 4096
-	// histogramFloats is the size of a histogram in floats.
-	histogramFloats = 16
 )
 
 // NewReplay begins a replay with that many workers. Close must be called.
 func (h *Head) NewReplay(workers int) *Replay {
-	r := &Replay{head: h, next: &frame.Frame{}, free: make(chan *group, 2)}
+	r := &Replay{head: h, next: &frame.Frame{}, free: make(chan *group, 2), groupBytes: maxGroupBytes}
+	if h.opts.Bytes > 0 {
+		r.groupBytes = min(h.opts.Bytes/groupShare, maxGroupBytes)
+	}
 	r.filling = &group{}
 	r.free <- &group{}
 	for i := range workers {
@@ -87,8 +92,8 @@ func (r *Replay) Frame(fill func(*frame.Frame) error, keep func(t int64) bool) e
 	}
 	g.frames[g.n], r.next = f, g.frames[g.n]
 	g.n++
-	g.floats += len(f.Refs) + histogramFloats*len(f.Histograms)
-	if g.floats >= groupFloats || g.n >= groupFrames {
+	g.bytes += int64(f.Allocated())
+	if g.bytes >= r.groupBytes || g.n >= groupFrames {
 		r.dispatch()
 	}
 	return nil
@@ -145,13 +150,16 @@ func (r *Replay) dispatch() {
 	if g.n == 0 {
 		return
 	}
+	// Frames that the group did not need this time are not counted, and may be large.
+	g.frames = slices.Delete(g.frames, g.n, len(g.frames))
+
 	r.pending.Add(1)
 	g.left.Store(int32(len(r.workers)))
 	for _, w := range r.workers {
 		w <- g
 	}
 	r.filling = <-r.free
-	r.filling.n, r.filling.floats = 0, 0
+	r.filling.n, r.filling.bytes = 0, 0
 }
 
 func (r *Replay) work(s *shelf, groups <-chan *group) {

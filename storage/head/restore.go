@@ -226,6 +226,7 @@ func (h *Head) replaceSheets(d damage, chunks []ownedChunk) {
 	p.mu.Lock()
 	flushing := d.sheets[0].flushing
 	files := p.dropSheets(nil, func(s *sheet) bool { return slices.Contains(d.sheets, s) })
+	h.metrics.sheets.Add(-int64(len(files)))
 	for _, s := range d.sheets {
 		if b.tally.closed -= s.chunks; !flushing {
 			b.countSheet(s, -1)

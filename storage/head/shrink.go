@@ -9,10 +9,12 @@ import (
 
 // Shrink encodes the full chunks that were left as they were: by a replay, so that the start need not wait for it, and by
 // frames with many samples of each series. If the buffers for late samples exceed their budget, it also encodes and frees
-// those that got no sample since the last call. It ends early with ctx.
+// those that got no sample since the last call. Chunks that were shortened get longer again if there is memory for that. It
+// ends early with ctx.
 func (h *Head) Shrink(ctx context.Context) {
 	b := h.newBatch(&frame.Frame{})
 	defer b.finish()
+	h.lengthen()
 	tight := b.tight()
 	for _, p := range *h.pages.Load() {
 		if ctx.Err() != nil {

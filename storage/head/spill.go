@@ -160,6 +160,8 @@ func (h *Head) cutSheetsLocked(p *page, least int64) (freed int64) {
 			s.mu.sheets++
 			made.number, made.flushing = s.mu.sheets, flushing
 			p.mu.sheets = append(p.mu.sheets, made)
+			h.metrics.sheets.Add(1)
+			h.budget.room.Add(-sheetBytes)
 			s.mu.waiting = append(s.mu.waiting, waitingSheet{p, made, len(made.data)})
 			rest = rest[n:]
 		}
@@ -265,7 +267,9 @@ func (h *Head) eachPage(fn func(*page) []*spillFile) {
 			continue
 		}
 		p.mu.Lock()
+		had := len(p.mu.sheets)
 		files := fn(p)
+		h.metrics.sheets.Add(int64(len(p.mu.sheets) - had))
 		p.mu.Unlock()
 		for _, f := range files {
 			f.release()

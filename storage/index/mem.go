@@ -23,6 +23,8 @@ type Mem struct {
 		removals uint64 // calls of Remove
 		// See LabelBytes.
 		storedBytes, expandedBytes int64
+		// labels is the number of labels of all series together.
+		labels int64
 	}
 }
 
@@ -79,6 +81,7 @@ func (m *Mem) Add(entries ...Entry) {
 			scratch = binary.AppendUvarint(scratch, uint64(l.pair))
 			m.mu.expandedBytes += int64(len(label) + len(value))
 		}
+		m.mu.labels += int64(i)
 		m.mu.sets.put(e.ID, scratch)
 		if !all.extend(e.ID) {
 			m.mu.all.addRun(all)
@@ -154,6 +157,7 @@ func (m *Mem) Remove(ids *roaring.Bitmap) {
 		for n := range pairNumbers(m.mu.sets.get(id)) {
 			p := m.mu.pairs.at(n)
 			p.remove(id)
+			m.mu.labels--
 			m.mu.expandedBytes -= int64(len(m.mu.names[p.name].text) + len(p.value()))
 			if p.len() == 0 {
 				poorer[p.name] = true
@@ -188,6 +192,20 @@ func (m *Mem) LabelBytes() (stored, expanded int64) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return m.mu.storedBytes, m.mu.expandedBytes
+}
+
+// Bytes returns about the memory of the index.
+func (m *Mem) Bytes() int64 {
+	const (
+		// pairBytes is a distinct label without its text: the pair, its slots in the table and in its name, and short postings.
+		pairBytes = 80
+		// labelBytes is a label of one series: its number in the series' set, and the series' number in its postings.
+		labelBytes = 4
+	)
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	setBytes := int64(len(m.mu.sets.pages)) * setsPerPage * spanBytes
+	return m.mu.storedBytes + int64(m.mu.pairs.live)*pairBytes + m.mu.labels*labelBytes + setBytes
 }
 
 // pairNumbers yields the numbers in a set.

@@ -15,6 +15,8 @@ type setPage struct {
 // span is the range of a set in the text of its page.
 type span struct{ from, to uint32 }
 
+const spanBytes = 8
+
 // get returns the set of a number, empty if there is none. It is valid until the next put.
 func (s *sets) get(id uint32) []byte {
 	if int(id/setsPerPage) >= len(s.pages) || s.pages[id/setsPerPage] == nil {

@@ -233,3 +233,16 @@ func Compare(af Fingerprint, a Labels, bf Fingerprint, b Labels) int {
 	}
 	return CompareBytes(a, b)
 }
+
+// HistogramBytes returns about the memory of the sample's histogram, or 0 for a float.
+func (s Sample) HistogramBytes() int {
+	const structBytes, word = 176, 8 // A bucket, a span and a bound each take a word.
+	switch {
+	case s.H != nil:
+		h := s.H
+		return structBytes + word*(len(h.PositiveSpans)+len(h.NegativeSpans)+len(h.PositiveBuckets)+len(h.NegativeBuckets)+len(h.CustomValues))
+	case s.FH != nil:
+		return s.FH.Size()
+	}
+	return 0
+}
