@@ -63,6 +63,7 @@ const (
 	OwnCluster
 	Overloaded
 	Expired
+	MemoryPressure
 	numReasons
 )
 
@@ -147,6 +148,8 @@ var reasons = [numReasons]struct {
 	Expired: {"expired", Permanent, http.StatusBadRequest, "the samples are older than barograph.retention.rules keeps their series"},
 
 	Overloaded: {"overloaded", Passing, http.StatusServiceUnavailable, "the node receives more samples than it can store at the moment"},
+
+	MemoryPressure: {"memory-pressure", Limited, http.StatusTooManyRequests, "the memory for series is used up at the moment; only known series are accepted"},
 
 	ClockInDoubt: {"clock-in-doubt", Passing, http.StatusServiceUnavailable, "the clocks of the nodes differ, and by one of them the timestamp is out of range"},
 }

@@ -72,6 +72,7 @@ var refusals = map[ingest.Reason]struct {
 	ingest.Expired:            {400, "the samples only get older"},
 	ingest.Overloaded:         {503, "the backlog of senders ends; the samples are good"},
 	ingest.BadChunk:           {400, "the chunk stays corrupt"},
+	ingest.MemoryPressure:     {429, "the node frees the memory, or the error becomes permanent"},
 
 	ingest.TooManyMetadata: {200, "metadata is no sample, and comes again"},
 	ingest.MetadataTooLong: {200, "metadata is no sample"},

@@ -234,7 +234,8 @@ func (w *Writer) refer(ctx context.Context, b *Batch, s *scratch) (err error) {
 			fresh = append(fresh, at)
 		}
 	}
-	fresh, claim := w.claim(b, s, w.refuseLong(b, s, fresh)) // Series beyond a quota must not use up the node's rate.
+	fresh = w.refuseCostly(b, s, w.refuseLong(b, s, fresh))
+	fresh, claim := w.claim(b, s, fresh) // Series beyond a quota must not use up the node's rate.
 	if len(fresh) == 0 {
 		s.postpone(claim)
 		return nil

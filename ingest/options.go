@@ -43,6 +43,8 @@ type Options struct {
 	// LabelRoom returns how many more bytes of labels the Store has memory for; nil means no limit. It limits only new series
 	// with long labels, since the Guard's limit on series allows for ordinary ones.
 	LabelRoom func() int64
+	// Memory limits new series by the memory that they need; nil means no limit.
+	Memory MemoryGuard
 	// Registerer takes the metrics; may be nil.
 	Registerer prometheus.Registerer
 }

@@ -18,6 +18,8 @@ type scratch struct {
 	unknown []uint32     // runs for which the batch has no reference
 	miss    misses       // runs for which the cache has none either
 	claims  []Claim      // room in quotas for new series
+	// admittedCost is what Options.Memory counts for the new series of this batch.
+	admittedCost int
 
 	// The deduplication of HA pairs.
 	origins []Origin // origin of each run; empty without an Elector
@@ -62,6 +64,7 @@ const (
 // put ends a round, and keeps its memory for another one unless it is large.
 func (w *Writer) put(s *scratch) {
 	s.release()
+	w.releaseCosts(s)
 
 	// The pool must not keep the request alive.
 	s.result, s.later, s.rules = Result{}, postponed{}, nil

@@ -10,12 +10,13 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/KimMachineGun/automemlimit/memlimit"
 	"github.com/alecthomas/kingpin/v2"
 	"github.com/coreos/go-systemd/v22/daemon"
 	"github.com/prometheus/common/promslog"
 	"github.com/prometheus/common/promslog/flag"
 
+	"github.com/barograph-db/barograph/cmd/barograph/config"
+	"github.com/barograph-db/barograph/cmd/barograph/container"
 	"github.com/barograph-db/barograph/cmd/barograph/node"
 )
 
@@ -65,10 +66,13 @@ func serve(cfg node.Config) error {
 
 	runtime.SetMutexProfileFraction(mutexProfileFraction)
 
-	// The Go runtime does not manage all memory of a container, so its limit is lower.
-	if _, err := memlimit.Set(memlimit.WithRatio(0.9), memlimit.WithProvider(memlimit.FromCgroup)); err != nil {
+	source, err := container.LimitRuntime()
+	if err != nil {
 		cfg.Logger.Warn("Could not read the cgroup's memory limit", "err", err)
 	}
+	cfg.Logger.Info("Determined the memory budget", "bytes", int64(config.ProcessMemory()), "source", source)
+	cfg.ContainerLimit = container.MemoryLimit
+
 	for {
 		if err := serveOnce(ctx, &cfg, hup); !errors.Is(err, node.ErrRestart) || ctx.Err() != nil {
 			return err

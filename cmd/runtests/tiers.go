@@ -27,7 +27,7 @@ const (
 )
 
 // ciFolders matches the packages whose quick tests run for every change.
-var ciFolders = regexp.MustCompile(`^(storage|cluster|ingest|querier|ruler|cmd/internal|cmd/barograph/(access|config|export|internal|problems))(/|$)`)
+var ciFolders = regexp.MustCompile(`^(storage|cluster|ingest|querier|ruler|cmd/internal|cmd/barograph/(access|config|container|export|internal|problems))(/|$)`)
 
 // ciTests run for every change too. With `make check test`, they have to end within 20 minutes
 // on two cores, and within 35 if nothing is compiled yet.
@@ -37,7 +37,7 @@ var ciTests = []choice{
 	{dir: nodeDir, tests: "TestSimulatedCopy|TestRestartWhileAWriterIsAway"},
 	{dir: nodeDir, tests: "TestTwoSites|TestActiveSites", args: "-sim.seed=3"},
 	{dir: nodeDir, tests: "TestReturningNodes", args: "-sim.seed=1"},
-	{dir: nodeDir, tests: "TestDamagedFiles"},
+	{dir: nodeDir, tests: "TestDamagedFiles|TestHistogramsAreAdmittedByTheirCost"},
 
 	{dir: "storage", tests: "TestPowerLossAtEverySync|TestCrashAtEveryStep"},
 	{dir: "querier", tests: "TestNativeDifferential|TestSlicedDifferential|TestDownsampledProperties|TestInterruptedWithinSeries"},

@@ -1,6 +1,8 @@
 package limit
 
 import (
+	"math"
+
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 )
@@ -37,6 +39,15 @@ func newMetrics(reg prometheus.Registerer, l *Limiter) *metrics {
 		Name: "barograph_limit_in_flight_bytes",
 		Help: "Memory of write requests in progress.",
 	}, func() float64 { return float64(l.inFlight.Load()) })
+	f.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "barograph_limit_active_series",
+		Help: "Limit on barograph_head_series, beyond which new series are rejected; +Inf if there is none.",
+	}, func() float64 {
+		if limit := l.Options().ActiveSeries; limit >= 0 {
+			return float64(limit)
+		}
+		return math.Inf(1)
+	})
 	m := &metrics{
 		refused: make(map[Key]prometheus.Counter),
 		samples: f.NewCounterVec(prometheus.CounterOpts{

@@ -38,6 +38,8 @@ type Options struct {
 	// ActiveSeries is the maximum number of series in memory. Beyond it known series are still accepted, and new ones get
 	// 400. Default 5 million, about 2 GiB.
 	ActiveSeries int `yaml:"active_series"`
+	// SeriesBytes is the memory for active series, by which a SeriesMemory admits new ones. Default: no limit.
+	SeriesBytes int64 `yaml:"-"`
 	// NewSeriesPerSecond is the average rate of new series. Beyond it they get 429, and 400 after a minute. Default 100,000.
 	NewSeriesPerSecond int `yaml:"new_series_per_second"`
 	// NewSeriesBurst is how many new series may arrive at once after a quiet time, for example on a new node; default 2

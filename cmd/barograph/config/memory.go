@@ -72,15 +72,23 @@ func (m Memory) MaxHeap(maxMemory int64) int64 {
 	return heap
 }
 
-// seriesBytes is the memory for an active series, with its open chunk and its entry in the index.
+// seriesBytes is the memory for an ordinary series, with its open chunk and its entry in the index.
 const seriesBytes = 450
+
+// SeriesBytes returns the memory for active series, or 0 if it is unknown.
+func (m Memory) SeriesBytes() int64 { return int64(m) / 2 }
+
+// ActiveSeries returns how many ordinary series fit into SeriesBytes.
+func (m Memory) ActiveSeries() int { return int(m.SeriesBytes() / seriesBytes) }
 
 // CachedSeries returns the maximum size of the Writer's cache: all series that fit into the memory, and at least its default.
 func (m Memory) CachedSeries() int { return max(int(m/seriesBytes), 8<<20) }
 
 // LimitWrites sets the limits of series and of writes in flight that are not set.
 func (m Memory) LimitWrites(o *limit.Options) {
-	setDefault(&o.ActiveSeries, int(m/(2*seriesBytes))) // If the memory is unknown, package limit has a default.
+	if o.ActiveSeries == 0 && m > 0 { // If the memory is unknown, package limit has a default.
+		o.ActiveSeries, o.SeriesBytes = m.ActiveSeries(), m.SeriesBytes()
+	}
 	if o.InFlightBytes == 0 {
 		// A large node has room for more requests, but not for larger ones.
 		o.RequestBytes = m.share(8, 512<<20)
@@ -91,9 +99,10 @@ func (m Memory) LimitWrites(o *limit.Options) {
 // LimitHA sets the memory for requests of HA replicas that are not elected, if it is not set.
 func (m Memory) LimitHA(s *dedup.Settings) { setDefault(&s.KeepBytes, m.share(32, 256<<20)) }
 
-// LimitStorage sets the sizes of the storage's caches and of its buffer for late samples. The storage has two caches of
+// LimitStorage sets the memory of the storage's series, caches and buffer for late samples. The storage has two caches of
 // CacheBytes, for tables and for decoded rows of the index, so that a large node gives them a thirty-second together.
 func (m Memory) LimitStorage(o *storage.Options) {
+	o.SeriesBytes = m.SeriesBytes()
 	o.CacheBytes = max(m.share(16, 64<<20), int64(m)/64)
 	o.LateBytes = m.share(8, baseLateBytes) + m.surplus()/4
 }

@@ -26,6 +26,9 @@ type Config struct {
 	// LogLevel is changed by runtime.log_level of the configuration file. If it is nil, that key has no effect.
 	LogLevel *promslog.Level
 
+	// ContainerLimit returns the current limit on the memory of the process, or 0 if there is none; may be nil.
+	ContainerLimit func() int64
+
 	// inherited is the configuration that was in force before ErrRestart, or nil.
 	inherited *config.File
 
@@ -42,6 +45,8 @@ type Config struct {
 	dropHold time.Duration
 	// dropped is called after each drop of shards; may be nil.
 	dropped func()
+	// memory is the memory budget; 0 is that of the process.
+	memory config.Memory
 	// window is the initial window of the admission gate; 0 is its default.
 	window int
 	// wrapStore adds to the cost of storing frames; may be nil.

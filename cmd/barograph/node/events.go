@@ -42,6 +42,10 @@ func (n *Node) storageEvents() storage.Events {
 			n.replay.Store(&api.WALReplay{Max: r.Segments, Current: r.Segments})
 			l.Info("Replayed the write-ahead log", "series", r.Series, "segments", r.Segments, "records", r.Records,
 				"damaged", r.Damaged, "lost", r.Lost, "lost_from_segment", r.LostFrom, "duration", r.Duration)
+			if r.ExcessBytes > 0 {
+				l.Warn("The write-ahead log has more series than fit into the memory budget. All of them were loaded; "+
+					"give the node more memory, since the operating system may kill it", "excess_bytes", r.ExcessBytes, "budget_bytes", int64(n.memory))
+			}
 		},
 		Flushed: func(f storage.FlushInfo) {
 			l.Info("Flushed the head", "parts", f.Parts, "series", f.Series, "samples", f.Samples,

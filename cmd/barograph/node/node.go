@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -137,7 +138,7 @@ func newNode(cfg Config, all registry) (*Node, error) {
 		return nil, err
 	}
 	n := &Node{
-		cfg: cfg, logger: cfg.Logger, registry: reg, gatherer: all, started: time.Now().UTC(), memory: config.ProcessMemory(), notifier: notifier,
+		cfg: cfg, logger: cfg.Logger, registry: reg, gatherer: all, started: time.Now().UTC(), memory: cmp.Or(cfg.memory, config.ProcessMemory()), notifier: notifier,
 		clock: clock, discovery: discovery, damages: make(chan storage.DamageInfo, maxDamages),
 	}
 	n.disk = fitness.NewDisk(cfg.disk, n.sendAlarms)
@@ -194,7 +195,7 @@ func newNode(cfg Config, all registry) (*Node, error) {
 	n.monitor = problems.NewMonitor(problems.Options{
 		Flags: &n.cfg.Flags, FS: cfg.disk, Registry: reg, ExternalURL: n.external.String(), Retention: n.retention.Status, Memory: n.memory,
 		Started: n.started, File: n.file.Load, Standby: n.standbyStatus, TargetFileErrors: discovery.FileErrors, CheckAlertmanagers: notifier.Check, Logger: n.logger,
-		Upgrade: n.upgradeStatus, Clock: clock,
+		Upgrade: n.upgradeStatus, Clock: clock, ContainerLimit: cfg.ContainerLimit,
 	})
 	n.monitor.WatchQueryLog(n.queryLog.Err)
 	n.newFitness()
@@ -291,6 +292,10 @@ func (n *Node) setPhase(p problems.Phase) {
 
 func (n *Node) limitOptions(f *config.File) limit.Options {
 	o := f.Barograph.Limits.Options()
+	if fit := n.memory.ActiveSeries(); n.memory > 0 && (o.ActiveSeries < 0 || o.ActiveSeries > fit) {
+		n.logger.Warn("barograph.limits.active_series allows more series than fit into the memory budget. It applies nevertheless, "+
+			"so the node may run out of memory", "active_series", o.ActiveSeries, "ordinary_series_that_fit", fit)
+	}
 	n.memory.LimitWrites(&o)
 	return o
 }

@@ -147,7 +147,7 @@ func ruleWriteError(ctx context.Context, why ingest.Reason, err error) error {
 	if why.Class() == ingest.Passing && userscope.Of(ctx) != nil {
 		err = &ingest.Error{Reason: why}
 	}
-	if why.Class() == ingest.Passing || why == ingest.TooManyNewSeries {
+	if why.Class() == ingest.Passing || why == ingest.TooManyNewSeries || why == ingest.MemoryPressure {
 		return &ruler.Passing{Err: err}
 	}
 	return err

@@ -13,6 +13,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/feed/standby/site"
 	"github.com/barograph-db/barograph/ingest/gather"
 	"github.com/barograph-db/barograph/ingest/intake"
+	"github.com/barograph-db/barograph/ingest/limit"
 	"github.com/barograph-db/barograph/ingest/otlp"
 	"github.com/barograph-db/barograph/ingest/quota"
 	"github.com/barograph-db/barograph/storage"
@@ -24,6 +25,9 @@ const maxRegionClockSkew = time.Hour
 
 // openWritePath builds the stack of appenders, and the routes for remote write and imports.
 func (s *stack) openWritePath(*scope) error {
+	memory := limit.NewSeriesMemory(s.limits, limit.MemoryOptions{
+		Use: s.seriesMemory, Bytes: s.memory.SeriesBytes(), LabelBytes: s.memory.LabelBytes(), Registerer: s.registry,
+	})
 	opts := ingest.Options{
 		MaxFuture:          time.Duration(s.options.Limits.FutureTolerance),
 		Now:                s.clock.Now,
@@ -33,7 +37,8 @@ func (s *stack) openWritePath(*scope) error {
 		CacheEntries:       s.memory.CachedSeries(),
 		Guard:              s.limits,
 		Newest:             s.db.Newest,
-		LabelRoom:          func() int64 { return s.memory.LabelBytes() - s.db.LabelBytes() },
+		LabelRoom:          memory.LabelRoom,
+		Memory:             memory,
 		Registerer:         s.registry,
 	}
 	if s.duties.Mirrors {
@@ -41,9 +46,7 @@ func (s *stack) openWritePath(*scope) error {
 	}
 	var store ingest.Store = unbatched{s.db, gather.New(s.storeOf(s.db), gather.Options{Delayed: s.admission.Observe})}
 	if m := s.member; m != nil {
-		room := opts.LabelRoom
 		store, opts.Forwarder = m.router, m.forwarder
-		opts.LabelRoom = func() int64 { return room() - m.router.LabelBytes() }
 	}
 	s.openClock()
 	var err error
@@ -73,6 +76,18 @@ func (s *stack) openWritePath(*scope) error {
 	s.intake = intake.New(s.limits, s.registry)
 	s.routes = append(s.routes, s.writeRoutes(s.intake, s.clients, &s.writes)...)
 	return nil
+}
+
+// seriesMemory returns what the series take in the head, and in the router if the head lacks them.
+func (s *stack) seriesMemory() limit.MemoryUse {
+	head, copied := s.db.SeriesMemory(), int64(0)
+	if s.member != nil {
+		copied = s.member.router.LabelBytes()
+	}
+	return limit.MemoryUse{
+		Series: head.Series, Labels: head.LabelBytes + copied, Costs: head.CostBytes, Used: head.UsedBytes,
+		LongLabels: s.db.LabelBytes() + copied,
+	}
 }
 
 // storeOf returns the function through which frames reach the storage.

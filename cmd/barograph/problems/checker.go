@@ -34,6 +34,7 @@ type checker struct {
 	overlaps           int
 	overlap            string
 	pushUsage          []push.Usage
+	memory             []cluster.HealthCondition
 }
 
 // check updates this node's conditions and the list.
@@ -47,6 +48,7 @@ func (c *checker) check(now time.Time) {
 		c.ruleStateFull = c.rules.Load().isFull()
 		c.differingRuleFiles = c.rules.Load().differingFiles()
 		c.targets, c.failure = c.failingTargets()
+		c.memory = c.memoryConditions()
 		if g := c.gateway.Load(); g != nil {
 			c.overlaps, c.overlap = g.Overlaps()
 			groups, bytes := g.Usage()
@@ -54,7 +56,7 @@ func (c *checker) check(now time.Time) {
 		}
 	}
 	conditions := slices.Concat(c.raftConditions(), conditionsOf(now, c.nodeState()), c.relabelConditions(now), c.startConditions(), c.queryConditions())
-	conditions = slices.Concat(conditions, c.networkConditions(), c.flagConditions(), c.collisionConditions(), c.rescueConditions())
+	conditions = slices.Concat(conditions, c.networkConditions(), c.flagConditions(), c.collisionConditions(), c.rescueConditions(), c.memory)
 	conditions = append(conditions, c.failingDiscoveries()...) // Last, since gossip drops what exceeds its limit.
 	own, before := c.dated(now, conditions), c.ownConditions()
 	c.conditions.Store(&own)

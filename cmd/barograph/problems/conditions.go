@@ -50,6 +50,11 @@ var describers = map[string]func(l *list, n *cluster.NodeStatus, s Condition) Pr
 	factorDiffers:  describeFactorDiffers,
 	sendersCollide: describeSendersCollide,
 
+	seriesLimitNear:      describeSeriesLimitNear,
+	seriesExceedMemory:   describeSeriesExceedMemory,
+	memoryBudgetTooSmall: describeMemoryBudgetTooSmall,
+	memoryBudgetTooLarge: describeMemoryBudgetTooLarge,
+
 	pushLimitReached: describePushLimitReached,
 	pushLimitNear:    describePushLimitNear,
 
@@ -208,8 +213,8 @@ var describers = map[string]func(l *list, n *cluster.NodeStatus, s Condition) Pr
 		p := Problem{about: s.Text, Text: fmt.Sprintf("%s rejects writes in whole or in part because they exceed barograph.limits.%s.", n.Name, s.Text), Mend: "Raise the limit in the configuration file, or send less data."}
 		switch s.Text {
 		case "active_series":
-			p.Text = n.Name + " has reached barograph.limits.active_series. It rejects new series; existing series are not affected."
-			p.Mend = "Drop series that you do not need: the Cardinality page shows the metrics and labels with the most series. Or raise the limit, which takes about 450 bytes of memory per series."
+			p.Text = n.Name + " has reached barograph.limits.active_series, which by default is what fits into its memory. It rejects new series; existing series are not affected."
+			p.Mend = dropSeries + " Or add memory or nodes, and raise the limit if you have set it."
 		case "new_series_per_second":
 			p.Text = n.Name + " receives more new series than barograph.limits.new_series_per_second allows. It rejects the excess; existing series are not affected."
 			p.Mend = "Use the Cardinality page to find labels whose values keep changing, and drop them. Or raise the limit."

@@ -28,6 +28,9 @@ var watchedMetrics = map[string]bool{
 	"repair_last_pass_seconds": false, "trust_certificate_expiry_timestamp_seconds": false, "regions_up": false,
 	"backup_age_seconds": false, "backup_last_complete_timestamp_seconds": false, "backup_interval_seconds": false, "backup_backlog_seconds": false,
 	"backup_forked": false, "backup_vanished": false, "backup_unshared_nodes": false,
+	"head_series": false, "limit_active_series": false, "quota_active_series": false, "quota_active_series_limit": false,
+	"limit_series_memory_bytes": false, "limit_series_memory_needed_bytes": false,
+	"limit_label_memory_bytes": false, "limit_label_memory_used_bytes": false,
 	"backup_loss_start_timestamp_seconds": false, "backup_loss_end_timestamp_seconds": false,
 
 	"storage_corruptions_total": true, "block_corruptions_total": true, "wal_corruptions_total": true, "storage_background_failures_total": true,

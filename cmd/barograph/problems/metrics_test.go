@@ -15,7 +15,7 @@ func TestMetricHistory(t *testing.T) {
 	reg := both.watched
 	refused := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "barograph_limit_refused_total"}, []string{"limit"})
 	full := prometheus.NewGauge(prometheus.GaugeOpts{Name: "barograph_storage_full"})
-	both.MustRegister(refused, full, prometheus.NewGauge(prometheus.GaugeOpts{Name: "barograph_head_series"}))
+	both.MustRegister(refused, full, prometheus.NewGauge(prometheus.GaugeOpts{Name: "barograph_head_chunks"}))
 	refused.WithLabelValues("active_series").Add(2) // The first value counts as an increase.
 	refused.WithLabelValues("body_bytes").Add(0)
 	families, err := all.Gather()
@@ -23,7 +23,7 @@ func TestMetricHistory(t *testing.T) {
 	require.Len(t, families, 3)
 	families, err = reg.Gather()
 	require.NoError(t, err)
-	require.Len(t, families, 2, "barograph_head_series is not watched, so it must not be gathered")
+	require.Len(t, families, 2, "barograph_head_chunks is not watched, so it must not be gathered")
 	var f metricHistory
 	at := time.Unix(1e9, 0)
 	require.NoError(t, f.read(at, reg))

@@ -50,6 +50,9 @@ type Options struct {
 
 	Logger *slog.Logger
 
+	// ContainerLimit returns the current limit on the memory of the process, or 0 if there is none; may be nil.
+	ContainerLimit func() int64
+
 	// Clock has the cluster's time; nil is the machine's clock.
 	Clock *wallclock.Clock
 }
