@@ -61,6 +61,7 @@
 //	away     three replicas: stop one ──► rounds ──► start it ──► rounds overtake its hints ──► [peak heaps]
 //	seal     one node: yesterday's samples, flushed slot by slot ──► [heap while the day is sealed]
 //	rolling  like away, for each node in turn and across a flush; a node that exceeds its memory limit is killed
+//	full     default limits: new series until some are rejected ──► a slot ──► kill ──► replay ──► flush, [peak memory of each]
 //
 // Peak heaps come from the runtime's trace of garbage collections. After an absence, each replica's data is opened by a
 // standalone node, which must have every acknowledged sample.

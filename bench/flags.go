@@ -135,7 +135,10 @@ func (s *settings) scaleFlags(fs *flag.FlagSet) {
 }
 
 func (s *settings) soakFlags(fs *flag.FlagSet) {
-	fs.StringVar(&s.soak.parts, "parts", "rounds,away,seal", "what to measure: a list of rounds, away, seal and rolling, which needs 9 GB")
+	fs.StringVar(&s.soak.parts, "parts", "rounds,away,seal", "what to measure: a list of rounds, away, seal, full and rolling, which needs 9 GB")
+	fs.StringVar(&s.soak.kinds, "kinds", "ordinary,floats,histograms-30,histograms-160,labels,exemplars", "kinds of series with which the part full fills a node")
+	fs.Int64Var(&s.soak.containerMiB, "container", 256, "memory of a node's container in the part full, in MiB")
+	fs.IntVar(&s.soak.replicas, "replicas", 1, "nodes in the part full; with 3, one of them catches up")
 	fs.StringVar(&s.soak.away, "away", "10m,1h", "times for which a replica is away")
 	fs.IntVar(&s.soak.sealRounds, "seal-rounds", 240, "samples of each series in the day that is sealed")
 	fs.Int64Var(&s.soak.seriesBytes, "series-bytes", 900, "limit of a node's resident memory in the rolling restart, in bytes per series")

@@ -20,7 +20,12 @@ type soakRun struct {
 	sealRounds  int
 	seriesBytes int64
 	series      int           // 0: the default of each part
-	span        time.Duration // of the part "rounds"; 0: three hours
+	span        time.Duration // of the parts "rounds" and "full"; 0: the default of each
+
+	// These are for the part "full".
+	kinds        string
+	containerMiB int64
+	replicas     int
 }
 
 const (
@@ -41,11 +46,12 @@ type soak struct {
 func (c *config) runSoak(ctx context.Context, out io.Writer, r soakRun) error {
 	parts := map[string]func(*soak, context.Context) error{
 		"rounds": (*soak).measureRounds, "away": (*soak).measureAbsences, "seal": (*soak).measureSeals, "rolling": (*soak).measureRolling,
+		"full": (*soak).measureFull,
 	}
 	names := strings.Split(r.parts, ",")
 	for _, name := range names {
 		if parts[name] == nil {
-			return fmt.Errorf("invalid part %q: must be rounds, away, seal or rolling", name)
+			return fmt.Errorf("invalid part %q: must be rounds, away, seal, rolling or full", name)
 		}
 	}
 	if c.interval <= 0 || c.interval > soakGrace || c.batch < 1 {

@@ -142,6 +142,11 @@ func (m *watched) absence(ctx context.Context, i, away int, round func() error) 
 	if err := repeat(returnRounds, round); err != nil {
 		return err
 	}
+	return m.awaitHints(ctx)
+}
+
+// awaitHints returns when no node has hints.
+func (m *watched) awaitHints(ctx context.Context) error {
 	progress("wait until all hints are delivered")
 	ctx, cancel := context.WithTimeout(ctx, time.Hour)
 	defer cancel()

@@ -29,8 +29,21 @@ const soakConfig = `barograph:
   limits: {future_tolerance: 30d, active_series: -1, new_series_per_second: -1}
 `
 
-// startWatched starts a cluster. With a limit, its nodes get the GOMEMLIMIT that they would derive from a cgroup's.
+// startWatched starts a cluster without limits on series, whose nodes are killed beyond a limit of memory.
 func (s *soak) startWatched(ctx context.Context, nodes int, limit int64) (*watched, error) {
+	m, err := s.startContained(ctx, nodes, limit, soakConfig)
+	if err != nil {
+		return nil, err
+	}
+	m.limit = limit
+	for _, node := range m.nodes {
+		m.watch(node)
+	}
+	return m, nil
+}
+
+// startContained starts a cluster. With a limit, its nodes get the GOMEMLIMIT that they would derive from a cgroup's.
+func (s *soak) startContained(ctx context.Context, nodes int, limit int64, config string) (*watched, error) {
 	dir, err := s.fresh("soak")
 	if err != nil {
 		return nil, err
@@ -44,18 +57,15 @@ func (s *soak) startWatched(ctx context.Context, nodes int, limit int64) (*watch
 	if limit > 0 {
 		t.env = append(t.env, fmt.Sprintf("GOMEMLIMIT=%d", limit/10*9))
 	}
-	m := &watched{members: &members{plain: t, layout: layout{nodes, nodes}, dir: dir}, limit: limit, away: -1}
+	m := &watched{members: &members{plain: t, layout: layout{nodes, nodes}, dir: dir}, away: -1}
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
-	if err = os.WriteFile(file, []byte(soakConfig), 0o644); err == nil {
+	if err = os.WriteFile(file, []byte(config), 0o644); err == nil {
 		err = m.start(ctx)
 	}
 	if err != nil {
 		m.close()
 		return nil, err
-	}
-	for _, node := range m.nodes {
-		m.watch(node)
 	}
 	return m, nil
 }
@@ -127,6 +137,13 @@ func (m *watched) leave(i int) {
 
 // comeBack starts node i again with an empty log, and waits until it is ready.
 func (m *watched) comeBack(ctx context.Context, i int) error {
+	if err := m.relaunch(i); err != nil {
+		return err
+	}
+	return m.awaitReturn(ctx, i)
+}
+
+func (m *watched) relaunch(i int) error {
 	progress("start n%d", i+1)
 	old := m.nodes[i]
 	if err := os.Rename(old.log.Name(), old.log.Name()+".old"); err != nil {
@@ -138,9 +155,13 @@ func (m *watched) comeBack(ctx context.Context, i int) error {
 	}
 	m.nodes[i], m.away = node, -1
 	m.watch(node)
+	return nil
+}
+
+func (m *watched) awaitReturn(ctx context.Context, i int) error {
 	ctx, cancel := context.WithTimeout(ctx, 3*readyTimeout) // It may replay hundreds of millions of samples.
 	defer cancel()
-	return m.explain(node.awaitReady(ctx))
+	return m.explain(m.nodes[i].awaitReady(ctx))
 }
 
 // peaks are the largest sizes of a process so far, in bytes. The heap includes garbage.
