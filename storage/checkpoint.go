@@ -3,7 +3,6 @@ package storage
 import (
 	"context"
 	"fmt"
-	"runtime"
 
 	"github.com/klauspost/compress/zstd"
 	"golang.org/x/sync/errgroup"
@@ -110,7 +109,7 @@ type loading struct {
 type buffers struct{ packed, record []byte }
 
 func (db *DB) newLoading(h *head.Head) *loading {
-	l := &loading{db: db, head: h, buffers: make(chan *buffers, runtime.GOMAXPROCS(0))}
+	l := &loading{db: db, head: h, buffers: make(chan *buffers, db.replayWorkers())}
 	for range cap(l.buffers) {
 		l.buffers <- &buffers{}
 	}

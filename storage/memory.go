@@ -1,5 +1,7 @@
 package storage
 
+import "runtime"
+
 // SeriesMemory describes the memory of the series in the head.
 type SeriesMemory struct {
 	// Series is their number.
@@ -40,4 +42,14 @@ func (db *DB) excessBytes() int64 {
 		return used - limit
 	}
 	return 0
+}
+
+// replayWorkers returns the number of goroutines that decode records. Each has several in memory, and a small container without a
+// limit on its CPU sees all cores of its machine.
+func (db *DB) replayWorkers() int {
+	const bytesPerWorker = 64 << 20
+	if db.opts.SeriesBytes == 0 {
+		return runtime.GOMAXPROCS(0)
+	}
+	return min(runtime.GOMAXPROCS(0), max(int(db.opts.SeriesBytes/bytesPerWorker), 2))
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"runtime"
 	"sync"
 	"time"
 
@@ -190,7 +189,7 @@ type packed struct {
 const packedPerWorker = 4
 
 func (db *DB) newUnpacking(h *head.Head) *unpacking {
-	workers := runtime.GOMAXPROCS(0)
+	workers := db.replayWorkers()
 	n := packedPerWorker * workers
 	u := &unpacking{
 		db: db, head: h, free: make(chan *packed, n), work: make(chan *packed, n), ordered: make(chan *packed, n),
@@ -225,7 +224,7 @@ const maxReplayWorkers = 8
 // complete completes the frames in order.
 func (u *unpacking) complete() {
 	decoder := frame.NewDecoder()
-	frames := u.head.NewReplay(min(runtime.GOMAXPROCS(0), maxReplayWorkers))
+	frames := u.head.NewReplay(min(u.db.replayWorkers(), maxReplayWorkers))
 	defer frames.Close()
 	for p := range u.ordered {
 		<-p.done
