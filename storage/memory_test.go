@@ -48,7 +48,7 @@ func TestFlushJoinsShortChunks(t *testing.T) {
 		require.NoError(t, db.Flush(t.Context()))
 	}
 	require.Greater(t, chunks[1], 6*chunks[0])
-	require.InEpsilon(t, bytes[0], bytes[1], 0.01)
+	require.Less(t, bytes[1]-bytes[0], chunks[1]-chunks[0], "a chunk that was not joined would take dozens of bytes")
 }
 
 func TestReplayExceedsABudgetThatIsTooSmall(t *testing.T) {
