@@ -41,6 +41,7 @@ func (s *soak) measureFull(ctx context.Context) error {
 			err = s.measureKind(ctx, kind)
 		}
 		if err != nil && ctx.Err() == nil {
+			progress("%s: %s: %s", s.target.name, name, err)
 			failures = append(failures, fmt.Errorf("%s: %w", name, err))
 		}
 	}
