@@ -23,14 +23,13 @@ func flushBits(series int, shardBits uint8) uint8 {
 }
 
 // flushWidth is flushBits for a flush of the samples before a time. There are more ranges if their chunks would take too much
-// memory, although spilled chunks are then read several times.
+// memory, although spilled chunks are then read several times, and the parts get narrower bands.
 func (db *DB) flushWidth(before int64) uint8 {
-	const leastRangeBytes = 8 << 20
 	width := flushBits(db.head.Active(), db.ShardBits())
 	if db.opts.SeriesBytes == 0 {
 		return width
 	}
-	ranges := db.head.BytesBefore(before) / max(db.opts.SeriesBytes/8, leastRangeBytes)
+	ranges := db.head.BytesBefore(before) / max(db.opts.SeriesBytes/4, 1)
 	return min(max(width, uint8(mathbits.Len64(uint64(ranges)))), db.ShardBits())
 }
 
@@ -58,7 +57,7 @@ func (db *DB) build(ctx context.Context, f *head.Flush, m flushCursor, width uin
 	b := building{db: db, interrupted: db.interruption(ctx), builders: map[int64]*block.Builder{}, meta: block.Meta{
 		Part:           keys.Part{Tier: keys.Raw, Seq: db.maintenance.nextSeq},
 		ShardBits:      db.ShardBits(),
-		BandBits:       db.flushBandBits(),
+		BandBits:       min(db.flushBandBits(), db.ShardBits()-width), // A builder takes only whole bands.
 		FlushedBefore:  m.before,
 		FlushedSegment: m.segment,
 	}}

@@ -12,7 +12,6 @@ import (
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/storagetest"
-	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // scrapeCostly appends that many rounds of computed floats, counters and histograms.
@@ -68,20 +67,31 @@ func TestReplayExceedsABudgetThatIsTooSmall(t *testing.T) {
 }
 
 func TestLargeFlushesHaveMoreRanges(t *testing.T) {
-	testenv.Slow(t)
-	testenv.NoRace(t)
-	const nSeries, megabytes = 100, 70
-	db := run(t, vfs.NewMem(), Options{Retention: century, SeriesBytes: 64 << 20})
-	refs := define(t, db.DB, nSeries)
-	require.EqualValues(t, 3, db.flushWidth(math.MaxInt64))
+	const nSeries, rounds = 600, 130
+	for width := uint8(3); width <= DefaultShardBits; width++ {
+		db := run(t, vfs.NewMem(), Options{Retention: century})
+		scrapeCostly(t, db.DB, define(t, db.DB, nSeries), rounds)
+		db.opts.SeriesBytes = 4 * db.head.BytesBefore(math.MaxInt64) / (1<<width - 1)
+		require.Equal(t, width, db.flushWidth(math.MaxInt64))
 
-	rng := rand.New(rand.NewPCG(1, 1))
-	for _, ref := range refs {
-		f := &frame.Frame{}
-		for i := range int64(megabytes << 20 / nSeries / 7) {
-			f.Refs, f.Times, f.Values = append(f.Refs, ref), append(f.Times, storagetest.Base+i), append(f.Values, rng.Float64())
+		requireAll := func() {
+			t.Helper()
+			set, err := db.Select(t.Context(), series.Selector{Mint: math.MinInt64, Maxt: math.MaxInt64})
+			require.NoError(t, err)
+			samples := 0
+			for set.Next() {
+				for _, c := range set.At().Chunks {
+					samples += c.Samples
+				}
+			}
+			require.NoError(t, set.Err())
+			require.NoError(t, set.Close())
+			require.Equal(t, nSeries*rounds, samples, "width %d", width)
 		}
-		require.Empty(t, db.head.Append(f))
+		require.NoError(t, db.Flush(t.Context()))
+		requireAll()
+		require.NoError(t, db.Seal(t.Context()))
+		requireAll()
+		db.stop()
 	}
-	require.EqualValues(t, 4, db.flushWidth(math.MaxInt64))
 }

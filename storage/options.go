@@ -143,7 +143,7 @@ type ReplayInfo struct {
 	LostFrom uint64 // segment of the first of them
 	// ExcessBytes is by how much the head exceeds Options.SeriesBytes and Options.ClosedBytes, since nothing is skipped.
 	ExcessBytes int64
-	Duration time.Duration
+	Duration    time.Duration
 }
 
 // FlushInfo describes a flush.
