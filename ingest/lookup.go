@@ -234,34 +234,52 @@ func (w *Writer) refer(ctx context.Context, b *Batch, s *scratch) (err error) {
 			fresh = append(fresh, at)
 		}
 	}
-	fresh = w.refuseCostly(b, s, w.refuseLong(b, s, fresh))
-	fresh, claim := w.claim(b, s, fresh) // Series beyond a quota must not use up the node's rate.
-	if len(fresh) == 0 {
-		s.postpone(claim)
-		return nil
-	}
-	admitted, why := w.opts.Guard.NewSeries(w.store.Active(), len(fresh))
-	s.refuseSets(b, fresh[admitted:], why)
-	if admitted < len(fresh) {
+	fresh, claim := w.claim(b, s, w.refuseLong(b, s, fresh)) // Series beyond a quota must not use up the node's rate.
+	fresh, why := w.admitNew(b, s, fresh)
+	if why != 0 {
 		s.refuseSets(b, claim.postponed, why)
 	} else {
 		s.postpone(claim)
 	}
-	if admitted == 0 {
+	if len(fresh) == 0 {
 		return nil
 	}
-	refs, err := w.refs(ctx, m.pick(fresh[:admitted]))
+
+	refs, err := w.refs(ctx, m.pick(fresh))
 	if err != nil {
 		return fmt.Errorf("look up series: %w", err)
 	}
 	var full []int
-	for k, at := range fresh[:admitted] {
+	for k, at := range fresh {
 		if m.refs[at] = refs[k]; refs[k] == 0 {
 			full = append(full, at)
 		}
 	}
 	s.refuseSets(b, full, TooManySeries)
-	return claim.create(ctx, m, fresh[:admitted])
+	return claim.create(ctx, m, fresh)
+}
+
+// admitNew rejects the new label sets that exceed a limit of the node. It returns the others, and the reason if it has rejected any.
+func (w *Writer) admitNew(b *Batch, s *scratch, fresh []int) (admitted []int, why Reason) {
+	var reserved []int
+	if w.opts.Reserved != nil {
+		fresh = slices.DeleteFunc(fresh, func(at int) bool {
+			is := w.opts.Reserved(s.miss.sets[at])
+			if is {
+				reserved = append(reserved, at)
+			}
+			return is
+		})
+	}
+
+	if fresh, why = w.refuseCostly(b, s, fresh); len(fresh) > 0 {
+		n, limited := w.opts.Guard.NewSeries(w.store.Active(), len(fresh))
+		if n < len(fresh) {
+			s.refuseSets(b, fresh[n:], limited)
+			fresh, why = fresh[:n], limited
+		}
+	}
+	return append(fresh, reserved...), why
 }
 
 // pick returns some of the label sets.

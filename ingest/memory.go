@@ -15,10 +15,11 @@ type MemoryGuard interface {
 	Release(cost int)
 }
 
-// refuseCostly rejects the new label sets for which the Store has no memory, and returns the others.
-func (w *Writer) refuseCostly(b *Batch, s *scratch, fresh []int) []int {
+// refuseCostly rejects the new label sets for which the Store has no memory. It returns the others, and the reason if it has
+// rejected any.
+func (w *Writer) refuseCostly(b *Batch, s *scratch, fresh []int) ([]int, Reason) {
 	if w.opts.Memory == nil || len(fresh) == 0 {
-		return fresh
+		return fresh, 0
 	}
 	costs := s.miss.costs(b, fresh)
 	admitted, why := w.opts.Memory.Admit(costs)
@@ -33,7 +34,7 @@ func (w *Writer) refuseCostly(b *Batch, s *scratch, fresh []int) []int {
 	for i := range s.miss.runsOf(fresh[admitted:]) {
 		s.rejectRun(b, int(i), why, detail)
 	}
-	return fresh[:admitted]
+	return fresh[:admitted], why
 }
 
 // releaseCosts ends what refuseCostly began.

@@ -45,6 +45,8 @@ type Options struct {
 	LabelRoom func() int64
 	// Memory limits new series by the memory that they need; nil means no limit.
 	Memory MemoryGuard
+	// Reserved reports whether a new series is exempt from Memory and from the Guard's limits on series; nil exempts none.
+	Reserved func(series.Labels) bool
 	// Registerer takes the metrics; may be nil.
 	Registerer prometheus.Registerer
 }

@@ -70,7 +70,7 @@ func serve(cfg node.Config) error {
 	if err != nil {
 		cfg.Logger.Warn("Could not read the cgroup's memory limit", "err", err)
 	}
-	cfg.Logger.Info("Determined the memory budget", "bytes", int64(config.ProcessMemory()), "source", source)
+	cfg.Logger.Info("Determined the memory budget", "bytes", int64(config.ProcessMemory()), "from", source)
 	cfg.ContainerLimit = container.MemoryLimit
 
 	for {

@@ -70,7 +70,7 @@ func (b *Builder) Allocated() int {
 	return n
 }
 
-// ShortCost returns the ShortCost of the last sample that began a chunk, or added buckets to one.
+// ShortCost returns the ShortCost of a sample with all buckets of the latest chunk.
 func (b *Builder) ShortCost() int { return int(b.cost) }
 
 // Append encodes a sample. If the sample is inconsistent it returns an error and the builder does not change. The sample is
@@ -148,14 +148,14 @@ func (b *Builder) appendOther(s series.Sample) {
 			h = histogram.Histogram{Sum: s.H.Sum, CounterResetHint: b.staleHint()}
 		}
 		next, recoded, app, err = b.app.AppendHistogram(nil, s.ST, s.T, &h, false)
-		b.gauge = h.CounterResetHint == histogram.GaugeType
+		b.gauge, s.H = h.CounterResetHint == histogram.GaugeType, &h
 	case s.FH != nil:
 		h := *s.FH
 		if stale {
 			h = histogram.FloatHistogram{Sum: s.FH.Sum, CounterResetHint: b.staleHint()}
 		}
 		next, recoded, app, err = b.app.AppendFloatHistogram(nil, s.ST, s.T, &h, false)
-		b.gauge = h.CounterResetHint == histogram.GaugeType
+		b.gauge, s.FH = h.CounterResetHint == histogram.GaugeType, &h
 	default:
 		b.app.Append(s.ST, s.T, s.V)
 	}
@@ -171,8 +171,10 @@ func (b *Builder) appendOther(s series.Sample) {
 	if next != nil {
 		b.open = next
 	}
-	if next != nil || b.state == 0 { // Only a new chunk, or one that was recoded, has other buckets.
-		b.state, b.cost = max(b.state, int32(appenderBytes(s))), int32(ShortCost(s))
+
+	// Only a new chunk, or one that was recoded, has other buckets. The library has given the sample all of them.
+	if next != nil || b.state == 0 {
+		b.state, b.cost = int32(appenderBytes(s)), int32(ShortCost(s))
 	}
 	b.app, b.maxT = app, s.T
 }

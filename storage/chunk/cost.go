@@ -23,7 +23,7 @@ func ShortCost(s series.Sample) int {
 	var sampleBytes int
 	switch {
 	case s.H != nil:
-		sampleBytes = 16 + len(s.H.PositiveBuckets) + len(s.H.NegativeBuckets)
+		sampleBytes = 16 + len(s.H.PositiveBuckets) + len(s.H.NegativeBuckets) + len(s.H.CustomValues)/4 // The bounds are encoded once.
 	case s.FH != nil:
 		sampleBytes = 24 + 8*(len(s.FH.PositiveBuckets)+len(s.FH.NegativeBuckets))
 	case s.ST != 0:

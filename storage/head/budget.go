@@ -13,6 +13,8 @@ const (
 	// reportedGrowth is how much memory a batch may take before it checks the budget. In one frame all series may reserve
 	// their full chunks.
 	reportedGrowth = 64 << 10
+	// reportedClosed is the same for closed chunks, and their limit. A single histogram may close one of many times its size.
+	reportedClosed = 1 << 20
 	// maxSeriesBytes is more than a new series takes besides the text of its labels, unless it has many unique ones.
 	maxSeriesBytes = 512
 	// cheapChunkBytes is the mean size of a page's open chunks up to which shorter ones would save nothing.
@@ -26,7 +28,8 @@ type budget struct {
 
 	mu struct {
 		sync.Mutex
-		next int // the page whose buffers for late samples were closed the longest ago
+		// The pages whose buffers for late samples, and whose builders, were closed the longest ago.
+		nextLate, nextBuilders int
 	}
 }
 
@@ -34,6 +37,9 @@ type budget struct {
 func (b *batch) checkGrowth() {
 	if b.tally.openBytes+b.tally.lateBytes > reportedGrowth {
 		b.keepBudget()
+	}
+	if b.tally.stored > reportedClosed {
+		b.helpSpill()
 	}
 }
 
@@ -57,10 +63,17 @@ func (b *batch) keepBudget() {
 	memory := h.Memory()
 	used := memory.Total()
 	if used > limit {
-		if memory.Late > limit/4 {
-			used -= b.freeLateLocked(memory.Late - limit/8)
+		late := memory.Late
+		if late > limit/4 {
+			freed := b.freeInTurn(&h.budget.mu.nextLate, late-limit/8, b.closeLate)
+			used, late = used-freed, late-freed
 		}
 		used -= b.freeOpen(used - (limit - limit/16))
+
+		// Histograms may have far more buckets, or far larger ones, than they had when they were admitted.
+		if excess := used - late - limit; excess > limit/16 {
+			used -= b.freeInTurn(&h.budget.mu.nextBuilders, excess, b.closeBuilder)
+		}
 	}
 	freed := -b.reportGrowth()
 
@@ -84,26 +97,35 @@ func (b *batch) reportGrowth() int64 {
 	return grown
 }
 
-// freeLateLocked closes the buffers for late samples, in one page after the other, until it has freed the wanted bytes.
-func (b *batch) freeLateLocked(wanted int64) (freed int64) {
-	mu, pages := &b.head.budget.mu, *b.head.pages.Load()
-	had := b.tally.lateBytes
+// freeInTurn calls free for the series of one page after the other, beginning with page *next, until it has freed the wanted bytes.
+func (b *batch) freeInTurn(next *int, wanted int64, free func(p *page, j uint32)) (freed int64) {
+	pages, had := *b.head.pages.Load(), b.tally.lateBytes+b.tally.openBytes
 	for range pages {
 		if freed >= wanted {
 			break
 		}
-		mu.next %= len(pages)
-		if p := pages[mu.next]; p != nil {
+		*next %= len(pages)
+		if p := pages[*next]; p != nil {
 			p.mu.Lock()
 			for j := range uint32(pageSeries) {
-				b.closeLate(p, j)
+				free(p, j)
 			}
 			p.mu.Unlock()
 		}
-		mu.next++
-		freed = had - b.tally.lateBytes
+		*next++
+		freed = had - b.tally.lateBytes - b.tally.openBytes
 	}
 	return freed
+}
+
+// closeBuilder is the last resort: it closes the open chunk of a builder although that is shorter than chunk.ShortSamples. One
+// with a single sample stays, since the next one would take as much.
+func (b *batch) closeBuilder(p *page, j uint32) {
+	if builder := p.builder(j); builder != nil && builder.Len() > 1 {
+		had := p.openBytes(j)
+		b.closeOpen(p, j, false)
+		b.tally.openBytes += p.openBytes(j) - had
+	}
 }
 
 // freeOpen shortens the chunks of the pages that take the most memory, until it has freed the wanted bytes or none can be

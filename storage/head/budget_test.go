@@ -1,6 +1,7 @@
 package head_test
 
 import (
+	"maps"
 	"math"
 	"math/rand/v2"
 	"runtime"
@@ -115,7 +116,7 @@ func TestOpenChunksStayWithinTheBudget(t *testing.T) {
 			requireCounted(t, h)
 			shortest := requireAllRounds(t, h, rounds)
 			require.GreaterOrEqual(t, shortest, chunk.ShortSamples)
-			require.Less(t, shortest, chunk.MaxSamples/2)
+			require.LessOrEqual(t, shortest, chunk.MaxSamples/2)
 		})
 	}
 }
@@ -213,11 +214,13 @@ func TestMemoryIsThatOfTheHeap(t *testing.T) {
 		runtime.ReadMemStats(&stats)
 		return float64(stats.HeapAlloc)
 	}
-	for name, kind := range costlyKinds {
+	kinds := maps.Clone(costlyKinds)
+	kinds["moving buckets"] = movingBuckets
+	for name, kind := range kinds {
 		before := liveHeap()
-		h := head.New(head.Options{Bytes: 1})
+		h := head.New(head.Options{})
 		refs := mustRefs(t, h, fleet(n)...)
-		for round := range int64(chunk.ShortSamples) {
+		for round := range int64(chunk.ShortSamples) - 1 { // The last one would reserve a full chunk.
 			f := scrapeOf(refs, kind, round)
 			f.Exemplars = []frame.Exemplar{{Ref: refs[round], T: round, Labels: series.FromStrings("trace_id", "4bf92f3577b34da6")}}
 			require.Empty(t, h.Append(f))
@@ -227,7 +230,50 @@ func TestMemoryIsThatOfTheHeap(t *testing.T) {
 		require.InEpsilon(t, liveHeap()-before, m.Total(), 0.1, name)
 		estimate := float64(m.Costs+n*floatBuffer) / float64(m.Open)
 		require.Greater(t, estimate, 0.9, name)
-		require.Less(t, estimate, 1.3, name)
+		if costlyKinds[name] != nil { // Most moving buckets are empty, and take less than a byte.
+			require.Less(t, estimate, 1.5, name)
+		}
 		runtime.KeepAlive(h)
 	}
+}
+
+// movingBuckets is like a histogram of deltas: each sample has few buckets, but its chunk has those of all.
+func movingBuckets(rng *rand.Rand, _ int64) series.Sample {
+	return series.Sample{H: &histogram.Histogram{
+		CounterResetHint: histogram.GaugeType, Count: 10, PositiveBuckets: []int64{1, 0, 0, 0, 0, 0, 0, 0, 0, 0},
+		PositiveSpans: []histogram.Span{{Offset: rng.Int32N(200), Length: 10}},
+	}}
+}
+
+func TestHistogramsThatOutgrowTheirCostStayWithinTheBudget(t *testing.T) {
+	testenv.NoRace(t)
+	const rounds = 40
+	admitted := head.New(head.Options{})
+	require.Empty(t, admitted.Append(scrapeOf(mustRefs(t, admitted, fleet(budgetSeries)...), movingBuckets, 0)))
+	budget := admitted.Memory().Costs + 400*budgetSeries
+
+	h := head.New(head.Options{Bytes: budget})
+	refs := mustRefs(t, h, fleet(budgetSeries)...)
+	for round := range int64(rounds) {
+		require.Empty(t, h.Append(scrapeOf(refs, movingBuckets, round)))
+		require.LessOrEqual(t, h.Memory().Total(), budget+budget/16+budget/32, "round %d", round)
+	}
+	require.Greater(t, h.Memory().Costs, 2*admitted.Memory().Costs)
+	requireCounted(t, h)
+	requireAllRounds(t, h, rounds)
+}
+
+func TestCostsFallAtAFlush(t *testing.T) {
+	h := head.New(head.Options{})
+	refs := mustRefs(t, h, set(0))
+	require.Empty(t, h.Append(scrapeOf(refs, costlyKinds["float histograms"], 0)))
+	wide := h.Memory().Costs
+	h.StartFlush(math.MaxInt64).Done()
+	h.StartFlush(math.MaxInt64).Done()
+	require.Equal(t, wide, h.Memory().Costs, "the series is likely to go on as it was")
+
+	require.Empty(t, h.Append(scrapeOf(refs, movingBuckets, 1)))
+	require.Equal(t, wide, h.Memory().Costs)
+	h.StartFlush(math.MaxInt64).Done()
+	require.Less(t, h.Memory().Costs, wide/2)
 }

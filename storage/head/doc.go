@@ -33,8 +33,10 @@
 // The head counts the memory of open chunks, of buffers for late samples and of exemplars whenever one of them grows or is freed,
 // and estimates that of its series from a few totals (memory.go). A batch that takes the sum beyond Options.Bytes frees memory
 // itself, between two pages (budget.go): it halves the length of the chunks in the pages that take the most, down to
-// chunk.ShortSamples, closes those that are longer, and frees what the others had reserved. Shrink doubles the lengths again when
-// there is room. The head rejects nothing for memory. It reports what its series need at the shortest length, so that the write
+// chunk.ShortSamples, closes those that are longer, and frees what the others had reserved. If the head is still a sixteenth over,
+// it closes the chunks of builders whatever their length. Shrink doubles the lengths again when there is room.
+//
+// The head rejects nothing for memory. It reports what its series need at the shortest length, so that the write
 // path can refuse new ones.
 //
 // # Spilled chunks

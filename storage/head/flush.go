@@ -52,6 +52,7 @@ func (h *Head) StartFlush(before int64) *Flush {
 }
 
 func (b *batch) setAside(p *page, j uint32, before int64) {
+	b.renewCost(p, j)
 	if first, _, ok := p.openRange(j); ok && first < before {
 		had := p.openBytes(j)
 		b.closeOpen(p, j, true)

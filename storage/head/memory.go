@@ -51,7 +51,7 @@ func (p *page) openBytes(j uint32) int64 {
 	return int64(n)
 }
 
-// cost returns the highest chunk.ShortCost that a series has had.
+// cost returns the highest chunk.ShortCost that a series has had since the last flush.
 func (p *page) cost(j uint32) int32 {
 	if p.mu.sides == nil {
 		return 0
@@ -68,15 +68,22 @@ func (p *page) setCost(j uint32, cost int32) {
 	}
 }
 
-// raiseCost makes the cost of a series cover its open chunk. It never falls, since a histogram that has lost buckets at a
-// counter reset soon has them again.
+// raiseCost makes the cost of a series cover its open chunk. It falls only at a flush, since a histogram that has lost buckets at
+// a counter reset soon has them again.
 func (b *batch) raiseCost(p *page, j uint32) {
-	builder := p.builder(j)
-	if builder == nil {
+	if builder := p.builder(j); builder != nil && int32(builder.ShortCost()) > p.cost(j) {
+		b.renewCost(p, j)
+	}
+}
+
+// renewCost makes the cost of a series that of its open chunk, if it has one.
+func (b *batch) renewCost(p *page, j uint32) {
+	cost := int32(0)
+	if builder := p.builder(j); builder != nil {
+		cost = int32(builder.ShortCost())
+	} else if p.mu.cells[j].open.Len() == 0 {
 		return
 	}
-	if was, now := p.cost(j), int32(builder.ShortCost()); now > was {
-		p.setCost(j, now)
-		b.tally.costs += int64(now - was)
-	}
+	b.tally.costs += int64(cost - p.cost(j))
+	p.setCost(j, cost)
 }

@@ -97,7 +97,7 @@ type side struct {
 // sides has those of a page.
 type sides struct {
 	list [pageSeries]*side
-	// costs has the highest chunk.ShortCost of each series so far. It outlasts a side, which a flush may free between two samples.
+	// costs has the result of page.cost for each series. It outlasts a side, which a flush may free between two samples.
 	costs [pageSeries]int32
 }
 

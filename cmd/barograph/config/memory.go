@@ -22,7 +22,7 @@ type Memory int64
 // tenths of the machine's memory.
 func ProcessMemory() Memory {
 	if limit := debug.SetMemoryLimit(-1); limit < math.MaxInt64 {
-		return Memory(limit)
+		return Memory(max(limit, 1)) // 0 would mean that it is unknown.
 	}
 	total, err := memlimit.FromSystem()
 	if err != nil || total > math.MaxInt64 {

@@ -29,8 +29,10 @@ func LimitRuntime() (source string, err error) {
 // MemoryLimit returns the memory beyond which the kernel now kills or throttles the process, or 0 if it knows of no limit.
 func MemoryLimit() int64 {
 	limit := memoryHigh(os.DirFS("/"))
-	if hard, err := memlimit.FromCgroup(); err == nil && hard < uint64(limit) {
-		limit = int64(hard)
+	for _, read := range []memlimit.Provider{memlimit.FromCgroup, memlimit.FromSystem} {
+		if hard, err := read(); err == nil && hard < uint64(limit) {
+			limit = int64(hard)
+		}
 	}
 	if limit == math.MaxInt64 {
 		return 0

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -69,13 +70,27 @@ func TestHistogramsAreAdmittedByTheirCost(t *testing.T) {
 	require.Contains(t, r.problem("series-limit-near").Text, "its memory for series")
 	require.Contains(t, r.problem("limit-reached").Text, "active_series")
 
+	// Alerts need the series of problems, which are new as well.
+	fillWithFloats := func(name string) (int, string) {
+		var lines strings.Builder
+		for i := range 100 {
+			fmt.Fprintf(&lines, "%s{i=\"%d\"} 1\n", name, i)
+		}
+		resp, text := r.do(http.MethodPost, "/api/v1/import/prometheus", lines.String())
+		return resp.StatusCode, text
+	}
+	status, text := fillWithFloats("other")
+	require.Equal(t, http.StatusBadRequest, status, text)
+	status, text = fillWithFloats("barograph_problems")
+	require.Less(t, status, http.StatusMultipleChoices, text)
+
 	// A restart makes no room, since the series are still there.
 	full := accepted
 	require.NoError(t, r.stop())
 	r = start(t, cfg)
 	fill()
 	require.Equal(t, full, accepted)
-	status, text := r.writeWide(0, time.Now())
+	status, text = r.writeWide(0, time.Now())
 	require.Equal(t, http.StatusNoContent, status, text)
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/overview"
+	"github.com/barograph-db/barograph/cmd/barograph/problems"
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/admission"
 	"github.com/barograph-db/barograph/ingest/dedup"
@@ -18,6 +19,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/quota"
 	"github.com/barograph-db/barograph/storage"
 	"github.com/barograph-db/barograph/storage/frame"
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 // maxRegionClockSkew is how far the clock of a region may be ahead of its standby's.
@@ -39,6 +41,7 @@ func (s *stack) openWritePath(*scope) error {
 		Newest:             s.db.Newest,
 		LabelRoom:          memory.LabelRoom,
 		Memory:             memory,
+		Reserved:           s.isReserved,
 		Registerer:         s.registry,
 	}
 	if s.duties.Mirrors {
@@ -88,6 +91,10 @@ func (s *stack) seriesMemory() limit.MemoryUse {
 		Series: head.Series, Labels: head.LabelBytes + copied, Costs: head.CostBytes, Used: head.UsedBytes,
 		LongLabels: s.db.LabelBytes() + copied,
 	}
+}
+
+func (s *stack) isReserved(ls series.Labels) bool {
+	return problems.IsReserved(ls, func(with series.Labels) int { return s.db.ActiveWith(with, nil) })
 }
 
 // storeOf returns the function through which frames reach the storage.

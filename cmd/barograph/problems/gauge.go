@@ -5,6 +5,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
+	"github.com/prometheus/common/model"
+
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 // Gauge exports a list of problems as the metric barograph_problems, so that alerts can fire on it. It is safe for concurrent use.
@@ -69,4 +72,11 @@ func (g *Gauge) setLocked(list []Problem) {
 		}
 	}
 	g.mu.series = series
+}
+
+// IsReserved reports whether a new series is one of the gauge's, which must be stored even while the node rejects other new
+// series: nobody could be alerted to that otherwise. count returns the number of active series that have some labels.
+func IsReserved(ls series.Labels, count func(series.Labels) int) bool {
+	const name, maxReserved = "barograph_problems", 10_000 // Any client may write that name.
+	return string(ls.Get(model.MetricNameLabel)) == name && count(series.FromStrings(model.MetricNameLabel, name)) < maxReserved
 }

@@ -129,7 +129,7 @@ func describeMemoryBudgetTooSmall(_ *list, n *cluster.NodeStatus, s Condition) P
 func describeMemoryBudgetTooLarge(_ *list, n *cluster.NodeStatus, s Condition) Problem {
 	limit, _ := strconv.ParseInt(s.Text, 10, 64) // budgetConditions has formatted it.
 	return Problem{
-		Text: fmt.Sprintf("%s has a memory budget of %s, but its container is limited to %s, so the operating system may throttle or kill it.",
+		Text: fmt.Sprintf("%s has a memory budget of %s, but its container or machine has only %s, so the operating system may throttle or kill it.",
 			n.Name, size(s.Count), size(limit)),
 		Mend: "Raise the container's limit, including memory.high. Or set GOMEMLIMIT to 90 % of that limit, and restart the node.",
 	}

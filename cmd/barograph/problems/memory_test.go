@@ -66,7 +66,7 @@ func TestMemoryBudget(t *testing.T) {
 			"memory-budget-too-small: n2 has a memory budget of only 512 bytes, so it is slow, and rejects most writes and queries.",
 		}},
 		"above its container": {budget: 512 * mib, container: 256 * mib, want: []string{
-			"memory-budget-too-large: n2 has a memory budget of 512MiB, but its container is limited to 256MiB, so the operating system may throttle or kill it.",
+			"memory-budget-too-large: n2 has a memory budget of 512MiB, but its container or machine has only 256MiB, so the operating system may throttle or kill it.",
 		}},
 	} {
 		require.Equal(t, c.want, textsOf(t, budgetConditions(c.budget, c.container)), name)
