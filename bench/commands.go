@@ -142,6 +142,14 @@ var commands = []*command{
 		},
 	},
 	{
+		name: "starve", summary: "starve a cluster of CPU under writes and queries, and measure whether it recovers",
+		shared: []string{"baseline", "runs", "batch", "seed"},
+		own:    (*settings).starveFlags,
+		run: func(s *settings, ctx context.Context, out io.Writer) error {
+			return s.runStarve(ctx, out, s.starve, s.runs)
+		},
+	},
+	{
 		name: "crowd", summary: "measure many people who open and refresh dashboards under one credential; VictoriaMetrics needs vmalert",
 		shared: []string{"targets", "baseline", "clusters"},
 		own:    (*settings).crowdFlags,

@@ -34,18 +34,12 @@ func limitCPU(ctx context.Context, processes []*meteredProcess, cores float64) {
 			_ = p.current().cmd.Process.Signal(sig) // It may have ended for a restart.
 		}
 	}
-	cpuTime := func() (total time.Duration) {
-		for _, p := range processes {
-			total += p.cpuTime()
-		}
-		return total
-	}
 	defer signal(syscall.SIGCONT)
 
 	budget := cpuBudget{cores: cores}
-	lastCPU, lastCheck, suspended := cpuTime(), time.Now(), false
+	lastCPU, lastCheck, suspended := totalCPUTime(processes), time.Now(), false
 	for pause(ctx, cpuLimitInterval) {
-		cpu, now := max(lastCPU, cpuTime()), time.Now()
+		cpu, now := max(lastCPU, totalCPUTime(processes)), time.Now()
 		overdrawn := budget.spend(cpu-lastCPU, now.Sub(lastCheck))
 		switch {
 		case overdrawn && (!suspended || cpu > lastCPU): // A process that has just been launched is not suspended yet.
@@ -55,4 +49,11 @@ func limitCPU(ctx context.Context, processes []*meteredProcess, cores float64) {
 		}
 		lastCPU, lastCheck, suspended = cpu, now, overdrawn
 	}
+}
+
+func totalCPUTime(processes []*meteredProcess) (total time.Duration) {
+	for _, p := range processes {
+		total += p.cpuTime()
+	}
+	return total
 }

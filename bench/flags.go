@@ -29,6 +29,7 @@ type settings struct {
 	scaleSizes       string
 	soak             soakRun
 	overload         overloadRun
+	starve           starveRun
 	crowd            crowdRun
 	cold             coldRun
 	cores            coresRun
@@ -152,6 +153,15 @@ func (s *settings) overloadFlags(fs *flag.FlagSet) {
 	fs.StringVar(&s.overload.memory, "memory", "", "GOMEMLIMIT of each node, such as 512MiB; with little memory, fewer requests wait and more are refused")
 	fs.StringVar(&s.overload.cores, "cores", "", "cores that all nodes share, as a list for taskset; default those of bench")
 	fs.BoolVar(&s.overload.upgrade, "upgrade", false, "only upgrade each cluster from -baseline, node by node, under the first kind of senders, and count its samples")
+}
+
+func (s *settings) starveFlags(fs *flag.FlagSet) {
+	fs.IntVar(&s.starve.nodes, "nodes", 12, "size of the cluster")
+	fs.DurationVar(&s.starve.span, "for", 2*time.Minute, "duration of the overload")
+	fs.Float64Var(&s.starve.rate, "rate", 0.5, "write requests per second and node; the overload has four times as many")
+	fs.Float64Var(&s.starve.cpuShare, "cpu-share", 1, "CPU limit of each node during the overload, as a multiple of a calm node's usage; 0 is none")
+	fs.BoolVar(&s.starve.stopLoad, "stop-load", false, "send nothing in the minute after the overload, to see what the nodes do by themselves")
+	fs.StringVar(&s.starve.profiles, "profiles", "", "directory for CPU profiles of each node in each phase of the last run")
 }
 
 func (s *settings) crowdFlags(fs *flag.FlagSet) {

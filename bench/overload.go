@@ -221,7 +221,7 @@ func (o *overloaded) measure(ctx context.Context, r *overloadResult) error {
 	if err != nil {
 		return err
 	}
-	before, err := o.counters(ctx)
+	before, err := sumMetrics(ctx, o.nodes)
 	if err != nil {
 		return err
 	}
@@ -245,7 +245,7 @@ func (o *overloaded) measure(ctx context.Context, r *overloadResult) error {
 	if r.missingSamples, err = o.load.missing(ctx, o.nodes[0]); err != nil {
 		return err
 	}
-	after, err := o.counters(ctx)
+	after, err := sumMetrics(ctx, o.nodes)
 	if err != nil {
 		return err
 	}
@@ -260,10 +260,10 @@ func (o *overloaded) measure(ctx context.Context, r *overloadResult) error {
 	return err
 }
 
-// counters returns the sums of all nodes' metrics, both with their labels and by name alone.
-func (o *overloaded) counters(ctx context.Context) (map[string]float64, error) {
+// sumMetrics returns the sums of all nodes' metrics, both with their labels and by name alone.
+func sumMetrics(ctx context.Context, nodes []*server) (map[string]float64, error) {
 	sums := map[string]float64{}
-	for _, node := range o.nodes {
+	for _, node := range nodes {
 		all, err := node.metrics(ctx)
 		if err != nil {
 			return nil, err
