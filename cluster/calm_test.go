@@ -28,29 +28,49 @@ func formed(t *testing.T, n int) *fleet {
 	return f
 }
 
+// countWakeUps publishes a change every millisecond for a second, and returns how often the node reacts.
+func countWakeUps(t *testing.T, n *testNode) (wakeUps int) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+	defer cancel()
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		for {
+			select {
+			case <-n.Changed():
+				wakeUps++
+			case <-ctx.Done():
+				return
+			}
+		}
+	})
+	for i := 0; ctx.Err() == nil; i++ {
+		require.NoError(t, n.Publish("test", fmt.Append(nil, i)))
+		time.Sleep(time.Millisecond)
+	}
+	wg.Wait()
+	return wakeUps
+}
+
 func TestGossipChangesAreCoalesced(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		n := formed(t, 11).nodes[1]
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
-		wakeUps := 0
-		var wg sync.WaitGroup
-		wg.Go(func() {
-			for {
-				select {
-				case <-n.Changed():
-					wakeUps++
-				case <-ctx.Done():
-					return
-				}
-			}
-		})
-		for i := 0; ctx.Err() == nil; i++ {
-			require.NoError(t, n.Publish("test", fmt.Append(nil, i)))
-			time.Sleep(time.Millisecond)
-		}
-		wg.Wait()
-		require.InDelta(t, 20, wakeUps, 10, "1,000 changes in a second, coalesced for 50 ms")
+		require.InDelta(t, 20, countWakeUps(t, formed(t, 11).nodes[1]), 10, "coalesced for 50 ms")
+	})
+}
+
+// The work of reacting to gossip must not keep a cluster overloaded.
+func TestDelayedNodesReactLessOften(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		f := formed(t, 11)
+		const late = 700 * time.Millisecond
+		f.net.DelayAll(late, late)
+		time.Sleep(20 * time.Second)
+		f.net.DelayAll(0, 0)
+		time.Sleep(5 * time.Second) // New Raft leaders are not coalesced, so an election has to be over.
+		require.InDelta(t, 5, countWakeUps(t, f.nodes[1]), 3, "coalesced for 200 ms")
+
+		time.Sleep(time.Minute) // The recorded delay halves every 15 s.
+		require.InDelta(t, 20, countWakeUps(t, f.nodes[1]), 10, "coalesced for 50 ms again")
 	})
 }
 

@@ -29,9 +29,9 @@
 // # Decisions
 //
 // Every node checks the members whenever something has changed, and every second. Changes in gossip are coalesced for
-// 5 ms per member, up to 250 ms. The Raft leader then proposes one step at a time: the next placement. A proposal is
-// only accepted if it directly follows the present placement. So two leaders, or a leader and an operator, never undo
-// each other's steps.
+// 5 ms per member, up to 250 ms, and for four times as long while gossip is delayed, as under overload. The Raft leader
+// then proposes one step at a time: the next placement. A proposal is only accepted if it directly follows the present
+// placement. So two leaders, or a leader and an operator, never undo each other's steps.
 //
 //	a living node is new, or has changed       Join, of all new nodes in one epoch
 //	a node was dead for the hold time          Lose

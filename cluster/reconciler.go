@@ -45,7 +45,19 @@ const changeTime = 10 * time.Second
 const (
 	coalescePerMember = 5 * time.Millisecond
 	maxCoalesce       = 250 * time.Millisecond
+	// delayedCoalesceFactor multiplies that time while nodes are short of CPU. Each late heartbeat then opens and closes a gap,
+	// which is gossiped to all nodes. If they reacted as often as usual, that work would make further heartbeats late.
+	delayedCoalesceFactor = 4
 )
+
+// coalesceInterval returns the shortest time between two reactions to gossip.
+func coalesceInterval(members int, isDelayed bool) time.Duration {
+	interval := min(coalescePerMember*time.Duration(members-1), maxCoalesce)
+	if isDelayed {
+		interval *= delayedCoalesceFactor
+	}
+	return interval
+}
 
 // runReconciler acts whenever something has changed, and every second, until ctx is done. It acts on a new placement or leader at
 // once, and on gossip too unless it has only just acted.
@@ -67,7 +79,7 @@ func (c *Cluster) runReconciler(ctx context.Context) error {
 		default:
 		}
 		latest <- o
-		notBefore := time.Now().Add(min(coalescePerMember*time.Duration(len(members)-1), maxCoalesce))
+		notBefore := time.Now().Add(coalesceInterval(len(members), c.pool.IsDelayed()))
 		var coalesced <-chan time.Time
 		for due := false; !due; {
 			due = true
