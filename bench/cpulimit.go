@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"sync"
 	"syscall"
 	"time"
 )
@@ -48,6 +49,19 @@ func limitCPU(ctx context.Context, processes []*meteredProcess, cores float64) {
 			signal(syscall.SIGCONT)
 		}
 		lastCPU, lastCheck, suspended = cpu, now, overdrawn
+	}
+}
+
+// startCPULimit runs limitCPU until lift is called. With 0 cores there is no limit.
+func startCPULimit(ctx context.Context, processes []*meteredProcess, cores float64) (lift func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var limiter sync.WaitGroup
+	if cores > 0 {
+		limiter.Go(func() { limitCPU(ctx, processes, cores) })
+	}
+	return func() {
+		cancel()
+		limiter.Wait()
 	}
 }
 

@@ -160,6 +160,7 @@ func (s *settings) starveFlags(fs *flag.FlagSet) {
 	fs.DurationVar(&s.starve.span, "for", 2*time.Minute, "duration of the overload")
 	fs.Float64Var(&s.starve.rate, "rate", 0.5, "write requests per second and node; the overload has four times as many")
 	fs.Float64Var(&s.starve.cpuShare, "cpu-share", 1, "CPU limit of each node during the overload, as a multiple of a calm node's usage; 0 is none")
+	fs.Float64Var(&s.starve.cpuAfter, "cpu-after", 0, "CPU limit of all nodes together after the overload, as a multiple of their calm usage; 0 is none")
 	fs.BoolVar(&s.starve.stopLoad, "stop-load", false, "send nothing in the minute after the overload, to see what the nodes do by themselves")
 	fs.StringVar(&s.starve.profiles, "profiles", "", "directory for CPU profiles of each node in each phase of the last run")
 }

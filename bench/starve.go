@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -18,6 +19,8 @@ type starveRun struct {
 	rate  float64       // write requests per second and node, outside of the overload
 	// cpuShare limits each node during the overload, as a multiple of a calm node's CPU usage. 0 means no limit.
 	cpuShare float64
+	// cpuAfter limits all nodes together from the end of the overload, as a multiple of their calm usage. 0 means no limit.
+	cpuAfter float64
 	stopLoad bool   // nothing is sent while the cluster recovers
 	profiles string // directory for CPU profiles; empty for none
 }
@@ -60,8 +63,8 @@ func (c *config) runStarve(ctx context.Context, out io.Writer, r starveRun, runs
 		return fmt.Errorf("invalid number of nodes %d: must be at least %d", r.nodes, scaleReplicas)
 	case !(r.rate >= 0.01 && r.rate <= 1000):
 		return fmt.Errorf("invalid rate %g: must be between 0.01 and 1000", r.rate)
-	case !(r.cpuShare >= 0):
-		return fmt.Errorf("invalid share of CPU %g: must not be negative", r.cpuShare)
+	case !(r.cpuShare >= 0 && r.cpuAfter >= 0):
+		return errors.New("a CPU limit must not be negative")
 	}
 
 	for run := range runs {
@@ -98,6 +101,9 @@ func (c *config) measureStarve(ctx context.Context, r starveRun, t target, res *
 		return err
 	}
 	s := &starvedCluster{nodes: m.nodes, load: newSteadyLoad(m.nodes, r.nodes*seriesPerNode, c.batch, c.seed)}
+	for _, node := range m.nodes {
+		s.processes = append(s.processes, newMeteredProcess(node))
+	}
 	if r.profiles != "" {
 		s.profiles = filepath.Join(r.profiles, t.name)
 	}
@@ -108,6 +114,7 @@ func (c *config) measureStarve(ctx context.Context, r starveRun, t target, res *
 // starvedCluster is a cluster under a steady load.
 type starvedCluster struct {
 	nodes     []*server
+	processes []*meteredProcess // of the nodes
 	load      *steadyLoad
 	profiles  string // directory; empty for none
 	profiling sync.WaitGroup
@@ -135,30 +142,26 @@ func (s *starvedCluster) measure(ctx context.Context, r starveRun, res *starveRe
 	limit := r.cpuShare * res.calm.cores / float64(r.nodes)
 	s.run(ctx, phasePlan{name: "starved", span: r.span, rate: starveLoadFactor * rate, cores: limit}, &res.starved)
 
+	lift := startCPULimit(ctx, s.processes, r.cpuAfter*res.calm.cores)
 	recovering := phasePlan{name: "recovering", span: starveRecoverySpan, rate: rate}
 	if r.stopLoad {
 		recovering.rate = 0
 	}
 	s.run(ctx, recovering, &res.recovering)
 	s.run(ctx, phasePlan{name: "after", span: starveMeasuredSpan, rate: rate}, &res.after)
+	s.load.wait()
+	lift()
+
 	res.last, err = sumMetrics(ctx, s.nodes)
 	return err
 }
 
 // run runs one phase. It does not wait for the responses, so the counts in got are final only after steadyLoad.wait.
 func (s *starvedCluster) run(ctx context.Context, plan phasePlan, got *starvePhase) {
-	limiting, lift := context.WithCancel(ctx)
-	var limiters sync.WaitGroup
-	defer limiters.Wait()
-	defer lift()
-
-	var processes []*meteredProcess
 	for i, node := range s.nodes {
-		p := newMeteredProcess(node)
-		processes = append(processes, p)
-		if plan.cores > 0 {
-			limiters.Go(func() { limitCPU(limiting, []*meteredProcess{p}, plan.cores) })
-		}
+		lift := startCPULimit(ctx, s.processes[i:i+1], plan.cores)
+		defer lift()
+
 		if s.profiles != "" {
 			s.profiling.Go(func() {
 				// The profile ends early, since a node takes only one at a time. A starved node may still be late.
@@ -170,9 +173,9 @@ func (s *starvedCluster) run(ctx context.Context, plan phasePlan, got *starvePha
 		}
 	}
 
-	began, before := time.Now(), totalCPUTime(processes)
+	began, before := time.Now(), totalCPUTime(s.processes)
 	s.load.send(ctx, plan.span, plan.rate, &got.requestCounts)
-	got.cores = (totalCPUTime(processes) - before).Seconds() / time.Since(began).Seconds()
+	got.cores = (totalCPUTime(s.processes) - before).Seconds() / time.Since(began).Seconds()
 	progress("%s: %.3f cores", plan.name, got.cores)
 }
 
