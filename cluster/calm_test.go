@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
 
@@ -58,19 +59,51 @@ func TestGossipChangesAreCoalesced(t *testing.T) {
 	})
 }
 
+// delayGossip freezes node i for so long that it notices the delay.
+func (f *fleet) delayGossip(i int) {
+	host := fmt.Sprint("host", i)
+	f.net.Pause(host)
+	require.NoError(f.t, f.nodes[i].Publish("test", []byte("news"))) // Its gossip only blocks if it has something to send.
+	time.Sleep(2 * time.Second)
+	f.net.Resume(host)
+	time.Sleep(time.Second) // It refutes any suspicion.
+}
+
 // The work of reacting to gossip must not keep a cluster overloaded.
 func TestDelayedNodesReactLessOften(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		f := formed(t, 11)
-		const late = 700 * time.Millisecond
-		f.net.DelayAll(late, late)
-		time.Sleep(20 * time.Second)
-		f.net.DelayAll(0, 0)
-		time.Sleep(5 * time.Second) // New Raft leaders are not coalesced, so an election has to be over.
+		f.delayGossip(1)
+		time.Sleep(4 * time.Second) // Changes of the Raft leader are not coalesced, so an election has to be over.
 		require.InDelta(t, 5, countWakeUps(t, f.nodes[1]), 3, "coalesced for 200 ms")
 
-		time.Sleep(time.Minute) // The recorded delay halves every 15 s.
+		time.Sleep(30 * time.Second) // The recorded delay halves every 15 s.
 		require.InDelta(t, 20, countWakeUps(t, f.nodes[1]), 10, "coalesced for 50 ms again")
+	})
+}
+
+// Ending the links to slow nodes would make an overloaded cluster repeat its requests, and so keep it overloaded.
+func TestDelayedNodesKeepTheirLinks(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		f := formed(t, 3)
+		callFrozenNode := func() error {
+			const frozenFor = 3500 * time.Millisecond // A healthy cluster waits for 3 s.
+			f.net.Pause("host2")
+			var resuming sync.WaitGroup
+			defer resuming.Wait()
+			resuming.Go(func() {
+				time.Sleep(frozenFor)
+				f.net.Resume("host2")
+			})
+			_, err := f.nodes[1].Call(t.Context(), nodeID(2), "cluster.placement", nil)
+			return err
+		}
+
+		f.delayGossip(1)
+		require.NoError(t, callFrozenNode())
+
+		time.Sleep(2 * time.Minute) // The recorded delay halves every 15 s.
+		require.Equal(t, rpc.Unavailable, rpc.CodeOf(callFrozenNode()))
 	})
 }
 

@@ -95,6 +95,7 @@ func New(opts Options) (*Cluster, error) {
 			Cluster: opts.Name, Name: opts.Node.Name, Region: opts.Region, Software: opts.Software, Node: opts.Node.ID,
 		},
 		Listen: opts.RPCAddress, Network: opts.Network, Logger: opts.Logger, Registerer: opts.Registerer,
+		Allowance: func() time.Duration { return c.pool.Allowance() }, // The pool is created below.
 	}
 	var keys [][]byte
 	if opts.Trust != nil {

@@ -89,6 +89,13 @@ func (e *extension) falseDeath(now time.Time) {
 	e.mu.penalty = decaying{min(e.mu.penalty.at(now)+perFalseDeath, maxExtension), now}
 }
 
+// forDelay returns the part of the extension that is due to delays.
+func (e *extension) forDelay(now time.Time) time.Duration {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return (perDelay * e.mu.delay.at(now)).Truncate(10 * time.Millisecond)
+}
+
 func (e *extension) at(now time.Time) time.Duration {
 	e.mu.Lock()
 	defer e.mu.Unlock()

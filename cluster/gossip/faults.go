@@ -56,3 +56,7 @@ func (p *Pool) IsDelayed() bool {
 	defer p.extension.mu.Unlock()
 	return p.extension.mu.delay.at(time.Now()) > 500*time.Millisecond
 }
+
+// Allowance returns how much longer than usual a living node may take to answer, judging by recent delays. It is zero in a
+// healthy cluster, and at most 10 s.
+func (p *Pool) Allowance() time.Duration { return p.extension.forDelay(time.Now()) }

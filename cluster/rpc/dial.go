@@ -5,12 +5,19 @@ import (
 	"context"
 	"errors"
 	"os"
+	"time"
 )
 
-// connect dials a peer and performs the handshake, within HandshakeTimeout.
+// handshakeTimeout returns the present time limit for a connection and its handshake.
+func (t *Transport) handshakeTimeout() time.Duration {
+	return t.opts.HandshakeTimeout + t.opts.Allowance()
+}
+
+// connect dials a peer and performs the handshake, within handshakeTimeout.
 func (t *Transport) connect(ctx context.Context, to Peer, purpose byte, kind string) (*conn, *helloResponse, *Error) {
 	t.metrics.dials.Inc()
-	c, a, err := t.dial(ctx, to, purpose, kind)
+	timeout := t.handshakeTimeout()
+	c, a, err := t.dial(ctx, to, purpose, kind, timeout)
 	if err == nil {
 		return c, a, nil
 	}
@@ -22,13 +29,13 @@ func (t *Transport) connect(ctx context.Context, to Peer, purpose byte, kind str
 	case errors.As(err, &refused):
 		return nil, nil, errorf(refused.Code, "node %s: %s", to, refused.Text)
 	case errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, context.DeadlineExceeded):
-		return nil, nil, errorf(Unavailable, "node %s: no answer within %v", to, t.opts.HandshakeTimeout)
+		return nil, nil, errorf(Unavailable, "node %s: no answer within %v", to, timeout)
 	}
 	return nil, nil, errorf(Unavailable, "node %s: %v", to, err)
 }
 
-func (t *Transport) dial(ctx context.Context, to Peer, purpose byte, kind string) (*conn, *helloResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, t.opts.HandshakeTimeout)
+func (t *Transport) dial(ctx context.Context, to Peer, purpose byte, kind string, timeout time.Duration) (*conn, *helloResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	raw, err := t.opts.Network.Dial(ctx, to.Addr)
 	if err != nil {
@@ -36,7 +43,7 @@ func (t *Transport) dial(ctx context.Context, to Peer, purpose byte, kind string
 	}
 	c := t.newConn(raw)
 	var a *helloResponse
-	err = c.within(ctx, t.opts.HandshakeTimeout, func() (err error) {
+	err = c.within(ctx, timeout, func() (err error) {
 		if err = t.secureClient(ctx, c); err == nil {
 			a, err = t.sayHello(c, to, purpose, kind)
 		}

@@ -49,7 +49,8 @@
 //   - A stream ends when its context is done, and then the context of its handler is done too. Both have the same deadline.
 //
 // If a peer sends nothing, or reads nothing, for KeepAlive, it is considered dead, and its link and all streams end. A
-// link without streams is only checked after 20 s of silence, so that it costs next to nothing.
+// link without streams is only checked after 20 s of silence, so that it costs next to nothing. While nodes are slow, as
+// under overload, Options.Allowance extends KeepAlive and the time for a handshake.
 // After a failed dial, calls to the peer return Unavailable at once until the next attempt is due. A node that shuts
 // down sends bye to the nodes that have dialled it: it answers the requests that have arrived, ends idle streams with
 // Unavailable, and accepts no new ones. It closes a link without streams itself if the peer stays silent for about 1 s.

@@ -409,11 +409,17 @@ func (l *link) keep() {
 			lingering = 0
 		}
 
+		var extra int // periods
+		if max(silent.overdue, stalled) >= missed {
+			extra = int(l.t.opts.Allowance() / period)
+		}
+		limit := l.t.opts.KeepAlive + time.Duration(extra)*period
+
 		switch {
-		case silent.overdue >= missed:
-			l.fail(lostSilent, errorf(Unavailable, "%s: no heartbeat for %v", l.peer, l.t.opts.KeepAlive))
-		case stalled >= missed:
-			l.fail(lostStalled, errorf(Unavailable, "%s: it has read nothing for %v", l.peer, l.t.opts.KeepAlive))
+		case silent.overdue >= missed+extra:
+			l.fail(lostSilent, errorf(Unavailable, "%s: no heartbeat for %v", l.peer, limit))
+		case stalled >= missed+extra:
+			l.fail(lostStalled, errorf(Unavailable, "%s: it has read nothing for %v", l.peer, limit))
 		case lingering >= lingerPeriods:
 			l.fail(notLost, errRetired)
 		case l.side == dialling && idle >= l.t.opts.Idle:

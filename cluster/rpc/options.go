@@ -36,6 +36,9 @@ type Options struct {
 	// KeepAlive is how long a peer may send nothing or read nothing before it is considered dead; default 3 s. A silent
 	// peer gets a ping in time. On a connection without streams, this time only begins after about seven times as long.
 	KeepAlive time.Duration
+	// Allowance returns the time that is added to HandshakeTimeout and KeepAlive at present, because nodes are slow; default
+	// none. Ending a link to a slow peer would discard the work of all its streams, which the callers would then repeat.
+	Allowance func() time.Duration
 	// Idle is how long an unused connection is kept; default 1 min.
 	Idle time.Duration
 	// MaxBackoff is the longest pause after failed dials; default 5 s. The first pause is 100 ms.
@@ -78,6 +81,9 @@ func (o *Options) EnsureDefaults() {
 		if *d.value == 0 {
 			*d.value = d.long
 		}
+	}
+	if o.Allowance == nil {
+		o.Allowance = func() time.Duration { return 0 }
 	}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)

@@ -39,7 +39,7 @@ func (t *Transport) accept(ctx context.Context, listener net.Listener) error {
 // receive performs the handshake, and then serves the connection or passes it to a rawListener.
 func (t *Transport) receive(ctx context.Context, c *conn) {
 	var h *hello
-	err := c.within(ctx, t.opts.HandshakeTimeout, func() (err error) {
+	err := c.within(ctx, t.handshakeTimeout(), func() (err error) {
 		h, err = t.readHello(ctx, c)
 		return err
 	})
