@@ -72,6 +72,11 @@
 //
 //	create the series ──► [16 senders] ──► [64 senders] ──► [1,000 senders] ──► [until latencies are normal] ──► count samples
 //
+// In "starve", writes and queries arrive at a fixed rate, and none is repeated. During the overload there are four times as
+// many, and each node is suspended whenever it has used more CPU time than a calm one. The first and the last phase are compared:
+//
+//	warm-up ──► [calm] ──► [starved] ──► [a minute to recover] ──► [after]
+//
 // In "crowd", all servers have their default settings, caches included, and get the same live samples and rules:
 //
 //	history ──► [idle] ──► [dashboards are opened] ──► [refreshed] ──► [refreshed beside late samples] ──► [a heavy reader]
