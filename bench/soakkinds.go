@@ -74,7 +74,8 @@ func (g *kindLoad) advance(rounds int) {
 	for v := range variants {
 		encoded := g.samples[v][:0]
 		for i := range int64(rounds) {
-			if t := g.now() + i*g.interval; g.buckets > 0 {
+			t := g.now() + i*g.interval
+			if g.buckets > 0 {
 				encoded = appendMessage(encoded, histogramsField, new(prompb.FromIntHistogram(t, g.histogram(v))))
 			} else {
 				encoded = appendMessage(encoded, samplesField, &prompb.Sample{Timestamp: t, Value: g.float(v)})

@@ -83,7 +83,8 @@ func TestTypesOfOtherGroupsRefuseNoPushAfterARestart(t *testing.T) {
 		inWorld(t, Settings{}, func(w *world) {
 			require.Equal(t, 200, w.push("POST", backup, c.before))
 			w.restartWithTypes(types)
-			if loaded := w.listed(); c.loaded != nil {
+			loaded := w.listed()
+			if c.loaded != nil {
 				require.Equal(t, c.loaded, loaded, name)
 			}
 			require.Equal(t, 200, w.push("POST", backup, c.after), name)
