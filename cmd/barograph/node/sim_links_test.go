@@ -122,6 +122,9 @@ func (f linkFault) run(m *month) {
 	if f.inbound == smallFrames || f.onePeer {
 		m.load.clients.Go(func() { m.sendLargePackets(peers[0]) })
 	}
+	if f.onePeer { // The two may share no shard, but this request goes to all nodes.
+		m.load.clients.Go(func() { _ = peers[0].request(http.MethodGet, "/api/v1/status/active_queries", "", nil) })
+	}
 
 	time.Sleep(takeOverTime)
 	unfit := m.unfitNodes(all)
