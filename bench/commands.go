@@ -49,6 +49,14 @@ var commands = []*command{
 		},
 	},
 	{
+		name: "slos", summary: "measure repeated SLO rules over four weeks, joins of one namespace, and anchored and smoothed ranges",
+		shared: []string{"targets", "baseline", "clusters", "span", "seed", "repeat"},
+		own:    (*settings).sloFlags,
+		run: func(s *settings, ctx context.Context, out io.Writer) error {
+			return s.runSLOs(ctx, out, s.clusters, s.span, s.slos)
+		},
+	},
+	{
 		name: "long-windows", summary: "measure rules that read a month of raw samples",
 		shared: []string{"baseline", "runs", "series", "span", "repeat"},
 		run: func(s *settings, ctx context.Context, out io.Writer) error {

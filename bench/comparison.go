@@ -22,6 +22,16 @@ type comparison struct {
 	queries   []workload.Query
 	end       time.Time // of the data, and of the queries
 	databases []*database
+	// vary returns a query and its time in a round, of which 0 is the warm-up. If it is nil, all rounds are the same.
+	vary func(q workload.Query, round int) (workload.Query, time.Time)
+}
+
+// inRound returns a query as a database must get it in a round, and its time.
+func (r *comparison) inRound(db *database, q workload.Query, round int) (workload.Query, time.Time) {
+	if r.vary == nil {
+		return db.translate(q), r.end
+	}
+	return r.vary(db.translate(q), round)
 }
 
 // database is a server or a cluster in a comparison, with its measurements.
@@ -205,7 +215,8 @@ func (r *comparison) compareAnswers(ctx context.Context) error {
 	for i, q := range r.queries {
 		answers := make([]queryResult, len(r.databases))
 		for k, db := range r.databases {
-			answer, err := db.answer(ctx, db.translate(q), r.end)
+			own, at := r.inRound(db, q, 0)
+			answer, err := db.answer(ctx, own, at)
 			if err != nil && !errors.Is(err, errQueryFailed) {
 				return fmt.Errorf("%s: %s: %w", db, q.Name, err)
 			}
@@ -241,7 +252,8 @@ func (r *comparison) measure(ctx context.Context, name string, rounds int) error
 			// The first to run a query finds colder CPU caches, so no database keeps its place.
 			for _, k := range rand.Perm(len(r.databases)) {
 				db := r.databases[k]
-				cost, err := db.cost(ctx, db.translate(q), r.end)
+				own, at := r.inRound(db, q, round+1)
+				cost, err := db.cost(ctx, own, at)
 				switch {
 				case errors.Is(err, errQueryFailed):
 					db.queries[i].failure = err

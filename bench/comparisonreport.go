@@ -47,6 +47,15 @@ func (r *comparison) answered(kinds ...workload.Kind) (indexes []int) {
 	return indexes
 }
 
+// answeredWhere returns the indexes of the matching queries that all databases have answered.
+func (r *comparison) answeredWhere(matches func(workload.Query) bool) []int {
+	return slices.DeleteFunc(r.answered(workload.Rule, workload.Graph), func(i int) bool { return !matches(r.queries[i]) })
+}
+
+func (r *comparison) named(name string) []int {
+	return r.answeredWhere(func(q workload.Query) bool { return q.Name == name })
+}
+
 // millis returns the total CPU time of the queries with some indexes.
 func (db *database) millis(indexes ...int) (total float64) {
 	for _, i := range indexes {

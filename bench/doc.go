@@ -24,6 +24,7 @@
 //	SLO series ──► compact ──► all series ──► wait until idle ──► compare answers ──► [rounds of all queries]
 //
 // The command "services" does the same with package services, and repeats the queries after a flush of Barograph's heads.
+// The command "slos" repeats the rules of package slo at advancing times, with the servers' default caches.
 //
 // The command "long-windows" writes a month of counters into a data directory once. Each query gets a node with a copy of it:
 //

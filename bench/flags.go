@@ -16,6 +16,7 @@ type settings struct {
 	span, killAfter, clientsFor              time.Duration
 
 	services         servicesOptions
+	slos             sloOptions
 	live             liveRun
 	rules            ruleRun
 	scrapes          scrapeRun
@@ -80,6 +81,11 @@ func (s *settings) kubernetesFlags(fs *flag.FlagSet) {
 func (s *settings) servicesFlags(fs *flag.FlagSet) {
 	fs.IntVar(&s.services.pods, "pods", 8, "pods of each of the six services; 8 have 576 histograms of each kind")
 	fs.BoolVar(&s.services.details, "details", false, "also print the CPU time of each query")
+}
+
+func (s *settings) sloFlags(fs *flag.FlagSet) {
+	fs.IntVar(&s.slos.instances, "instances", 20, "instances of the service; each has 11 series for SLOs, and adds 150 pods to the joins")
+	fs.BoolVar(&s.slos.details, "details", false, "also print the CPU time of each query")
 }
 
 func (s *settings) liveFlags(fs *flag.FlagSet) {

@@ -30,8 +30,9 @@ type longWindow struct {
 }
 
 type longWindowCost struct {
-	cpu        []time.Duration
-	idle, peak int64 // resident bytes
+	first      time.Duration   // CPU time of the first evaluation
+	cpu        []time.Duration // of the following ones
+	idle, peak int64           // resident bytes
 }
 
 // runLongWindows measures queries over the whole span on each build of Barograph, and prints a table.
@@ -75,7 +76,8 @@ func (c *config) runLongWindows(ctx context.Context, out io.Writer, s *scenario,
 				continue
 			}
 			name := "`" + w.query.Expr + "`"
-			table.set(name+", CPU ms", "", column, figure(medianMillis(cost.cpu)))
+			table.set(name+", CPU ms of the first evaluation", "", column, figure(medianMillis([]time.Duration{cost.first})))
+			table.set(name+", CPU ms when it is repeated", "", column, figure(medianMillis(cost.cpu)))
 			table.set(name+", peak RSS, MiB", "", column, inMiB(cost.peak))
 			table.set(name+", peak RSS above the idle node's, MiB", "", column, inMiB(cost.peak-cost.idle))
 
@@ -134,6 +136,9 @@ func (c *config) measureLongWindow(ctx context.Context, t target, w longWindow) 
 		return cost, err
 	}
 
+	if cost.first, err = m.cost(ctx, w.query, w.end); err != nil {
+		return cost, err
+	}
 	answer, err := m.answer(ctx, w.query, w.end)
 	if err != nil {
 		return cost, err

@@ -22,6 +22,8 @@ import (
 type queryMeter struct {
 	nodes     []*server
 	idleCores float64 // that the nodes use without queries
+	// drawsAnew asks the server not to take a graph from its result cache.
+	drawsAnew bool
 }
 
 // cpu returns the CPU time of all nodes so far. Unlike the ticks in /proc, their CPU clocks are precise enough for one query.
@@ -102,12 +104,19 @@ func (m *queryMeter) send(ctx context.Context, q workload.Query, end time.Time) 
 	}
 	s := m.nodes[0]
 	maps.Copy(form, s.target.query)
+	isUncached := m.drawsAnew && q.Kind == workload.Graph
+	if isUncached {
+		form.Set("nocache", "1") // for VictoriaMetrics
+	}
 
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+s.addr+path, strings.NewReader(form.Encode()))
 	if err != nil {
 		return nil, err
 	}
 	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	if isUncached {
+		req.Header.Set("Cache-Control", "no-store")
+	}
 	return sendQuery(req)
 }
 

@@ -138,15 +138,6 @@ func (r *servicesRun) report(ctx context.Context, out io.Writer, phase string, r
 	return errors.Join(r.check(true), r.checkVictoria())
 }
 
-// answeredWhere returns the indexes of the matching queries that all databases have answered.
-func (r *servicesRun) answeredWhere(matches func(workload.Query) bool) []int {
-	return slices.DeleteFunc(r.answered(workload.Rule, workload.Graph), func(i int) bool { return !matches(r.queries[i]) })
-}
-
-func (r *servicesRun) named(name string) []int {
-	return r.answeredWhere(func(q workload.Query) bool { return q.Name == name })
-}
-
 func (r *servicesRun) addFamilies(table *figureTable) {
 	r.addCosts(table, "queries", "≤ 0.6", r.answered(workload.Rule, workload.Graph))
 	r.addCosts(table, "queries of native histograms", "≤ 0.4", r.answeredWhere(services.ReadsNativeHistograms))

@@ -33,6 +33,9 @@ type target struct {
 	seal func(ctx context.Context, s *server) (string, error)
 }
 
+// noResultCache lets Barograph compute each answer, as the other targets do.
+const noResultCache = "--query.cache-bytes=0"
+
 // baselineName is the name of the target that runs another build of Barograph.
 const baselineName = "baseline"
 
@@ -50,7 +53,7 @@ func targets(barograph string, names []string) ([]target, error) {
 			args: func(dir, addr string) ([]string, error) {
 				return []string{
 					"serve", "--storage.path=" + dir, "--web.listen-address=" + addr, "--web.enable-admin-api",
-					"--query.cache-bytes=0", // Compute each answer, as the other targets do.
+					noResultCache,
 				}, nil
 			},
 			flush: func(ctx context.Context, s *server) error {
