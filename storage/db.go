@@ -22,6 +22,7 @@ import (
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/head"
 	"github.com/barograph-db/barograph/storage/keys"
+	"github.com/barograph-db/barograph/storage/summaries"
 	"github.com/barograph-db/barograph/storage/wal"
 )
 
@@ -61,13 +62,16 @@ type DB struct {
 	readers readerPool
 	journal journal
 	// encoder encodes frames for the log.
-	encoder    *frame.Encoder
-	cache      *block.Cache
-	created    bool // the store was created by this Open
-	replayed   bool // Open found series in the log
-	quarantine quarantine
-	loss       Loss // the verdict of Open
-	generation generation
+	encoder   *frame.Encoder
+	cache     *block.Cache
+	summaries *summaries.Cache
+	// lastSummaryID is the highest summaries.PartID so far.
+	lastSummaryID atomic.Uint32
+	created       bool // the store was created by this Open
+	replayed      bool // Open found series in the log
+	quarantine    quarantine
+	loss          Loss // the verdict of Open
+	generation    generation
 	// undecodable is set if a record of the log had a valid checksum, but could not be decoded.
 	undecodable atomic.Bool
 
@@ -236,6 +240,7 @@ func (db *DB) openStore() error {
 		db.background("open store", fmt.Errorf("the manifest ends with an incomplete record of %d bytes", torn))
 	}
 	db.cache = block.NewCache(db.opts.CacheBytes, db.opts.Registerer)
+	db.summaries = summaries.NewCache(db.opts.SummaryBytes, db.opts.Registerer)
 	options := block.PebbleOptions(db.storeFS(), db.opts.CacheBytes, func(err error) { db.background("keep the store", err) })
 	options.MaxOpenFiles = db.opts.OpenTables
 	store, err := pebble.Open(db.path(storeDir), options)
@@ -276,7 +281,7 @@ func (db *DB) openStore() error {
 		if d, ok := days[m.Part]; ok {
 			p.days = block.Open(d, db.cache)
 		}
-		p.hide(db.maintenance.dropped.hides(m.Part.Seq, db.ShardBits()))
+		db.hide(p, db.maintenance.dropped.hides(m.Part.Seq, db.ShardBits()))
 		db.parts.add(p)
 		if m.FlushedBefore < maxTime {
 			db.maintenance.flushedBefore = max(db.maintenance.flushedBefore, m.FlushedBefore)

@@ -20,6 +20,8 @@
 //
 // With retention by selector (Expire), some series expire earlier. Their samples are hidden, and parts are rewritten without them.
 //
+// A selection for a long window may get cached summaries in place of the samples in whole parts (summarized.go, package summaries).
+//
 // Seals, downsampling and monthly merges stream their parts series by series, so their memory does not follow the size of a day.
 // When a merged month is imported or rewritten, the windows of series that stay the same are not encoded again.
 //

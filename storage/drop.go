@@ -75,7 +75,7 @@ func (db *DB) DropShards(ctx context.Context, shards *series.ShardSet, before ui
 	for _, p := range db.parts.snapshot() {
 		if hidden := d.hides(p.Meta().Part.Seq, db.ShardBits()); hidden != nil {
 			p.use.Lock() // Waits for readers; later ones see what is hidden.
-			p.hide(hidden)
+			db.hide(p, hidden)
 			p.use.Unlock()
 			p.reclaimed = false
 		}

@@ -7,33 +7,41 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// EstimateBytes returns about how much memory the series, labels and chunks of a selection would take, whatever its shards. It reads
-// only the indexes of parts, and leaves out the head.
+// EstimateBytes returns about how much memory the series, labels and chunks of a selection would take. Its shards only decide which
+// summaries are cached. It reads only the indexes of parts, and leaves out the head.
 func (db *DB) EstimateBytes(ctx context.Context, sel series.Selector) (int64, error) {
 	if err := db.beginRead(); err != nil {
 		return 0, err
 	}
 	defer db.reading.RUnlock()
+	s := db.listParts(sel, db.deletes.all(), db.policies.Load())
 
-	total := int64(0)
-	stones, parts, oldest := db.deletes.all(), db.parts.overlapping(sel.Mint, sel.Maxt), db.head.OldestSample()
-	for i, listed := range parts {
+	total, shares := int64(0), slices.Repeat([]float64{1}, len(s.parts))
+	if whole, cached := s.wholeParts(); len(whole) > 0 {
+		total = cached.EstimateBytes()
+		for number, w := range whole {
+			shares[w.index] = cached.ShareToRead(number)
+		}
+	}
+
+	for i, listed := range s.parts {
 		if err := ctx.Err(); err != nil {
 			return 0, err
+		}
+		if shares[i] == 0 {
+			continue
 		}
 		p := listed.acquire()
 		if p == nil {
 			continue
 		}
 
-		sel := sel
-		sel.Days = sel.Days && alone(parts, i, oldest)
-		n, err := db.estimatePart(p, sel, stones)
+		n, err := db.estimatePart(p, s.selectorFor(i), s.stones)
 		p.release()
 		if err != nil {
 			return 0, err
 		}
-		total += n
+		total += int64(shares[i] * float64(n))
 	}
 	return total, nil
 }

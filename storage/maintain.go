@@ -80,6 +80,7 @@ func (db *DB) maintainShort(ctx context.Context, now time.Time) (flushed bool) {
 	}
 
 	db.observe(now)
+	db.evictSummaries()
 	db.background("retention", db.retainLocked(ctx, now))
 	return flushed
 }

@@ -83,6 +83,8 @@ type Options struct {
 	ReserveBytes int64
 	// CacheBytes is the size of Pebble's block cache; default 64 MiB.
 	CacheBytes int64
+	// SummaryBytes is the memory for the cached summaries of long windows; default 256 MiB.
+	SummaryBytes int64
 	// OpenTables is the number of files of parts that are kept open; default 1000.
 	OpenTables int
 	// MaxExemplars is the number of exemplars kept; default 100,000. A negative value keeps none.
@@ -185,6 +187,7 @@ func (o *Options) EnsureDefaults() {
 	setDefault(&o.CheckpointBytes, 64<<20)
 	setDefault(&o.ReserveBytes, 256<<20)
 	setDefault(&o.CacheBytes, 64<<20)
+	setDefault(&o.SummaryBytes, 256<<20)
 	setDefault(&o.MaxExemplars, 100_000)
 }
 

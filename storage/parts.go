@@ -8,6 +8,7 @@ import (
 
 	"github.com/barograph-db/barograph/storage/block"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/summaries"
 )
 
 // part is a flushed part in use.
@@ -26,19 +27,28 @@ type part struct {
 	reclaimed bool
 	// swept is nil until the part has been inspected for expired samples.
 	swept atomic.Pointer[inspection]
+	// id is its summaries.PartID.
+	id atomic.Uint32
 }
 
-func (db *DB) newPart(m block.Meta) *part { return &part{Part: block.Open(m, db.cache)} }
+func (db *DB) newPart(m block.Meta) *part {
+	p := &part{Part: block.Open(m, db.cache)}
+	p.id.Store(db.lastSummaryID.Add(1))
+	return p
+}
+
+func (p *part) summaryID() summaries.PartID { return summaries.PartID(p.id.Load()) }
 
 // flushed reports whether the part has samples that came through the log, unlike an imported one.
 func (p *part) flushed() bool { return p.Meta().FlushedBefore != 0 || p.Meta().FlushedSegment != 0 }
 
-// hide hides shards, also in days.
-func (p *part) hide(shards *series.ShardSet) {
+// hide hides shards of a part, also in its days. Its cached summaries still have them, so it gets another ID.
+func (db *DB) hide(p *part, shards *series.ShardSet) {
 	p.Hide(shards)
 	if p.days != nil {
 		p.days.Hide(shards)
 	}
+	p.id.Store(db.lastSummaryID.Add(1))
 }
 
 // acquire returns the part that has p's samples now, read-locked until release; nil if they are gone.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"math"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -83,7 +82,7 @@ func TestRetentionByTime(t *testing.T) {
 	require.NoError(t, set.Close())
 
 	// A reader's list still has the part.
-	found, err := db.selectPart(oldest, everything(oldest.Meta()), nil, db.policies.Load(), new(sync.Map))
+	found, err := db.listParts(everything(oldest.Meta()), nil, db.policies.Load()).selectPart(oldest, everything(oldest.Meta()))
 	require.NoError(t, err)
 	require.Empty(t, found)
 

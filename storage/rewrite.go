@@ -74,7 +74,7 @@ func (db *DB) rewrite(ctx context.Context, job rewriteJob) (*part, error) {
 	var successor *part
 	if len(built.parts) > 0 {
 		successor = built.parts[0]
-		successor.hide(db.maintenance.dropped.hides(job.as.Seq, db.ShardBits()))
+		db.hide(successor, db.maintenance.dropped.hides(job.as.Seq, db.ShardBits()))
 	}
 	db.supersede(job.inputs, successor)
 	return successor, nil

@@ -165,13 +165,13 @@ func TestSelectFromSealedMeanwhile(t *testing.T) {
 	old := db.parts.snapshot()
 	require.NoError(t, db.Seal(ctx))
 	sealed := db.parts.snapshot()[0]
-	read := new(sync.Map)
+	selection := db.listParts(everything(sealed.Meta()), nil, db.policies.Load())
 	for i, p := range old {
-		run, err := db.selectPart(p, everything(sealed.Meta()), nil, db.policies.Load(), read)
+		run, err := selection.selectPart(p, everything(sealed.Meta()))
 		require.NoError(t, err)
 		require.Equal(t, i == 0, len(run) > 0)
 	}
-	for p := range read.Range {
+	for p := range selection.readSuccessors.Range {
 		require.Same(t, sealed, p)
 	}
 }

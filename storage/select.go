@@ -46,19 +46,16 @@ func (db *DB) selectSeries(ctx context.Context, sel series.Selector, withHead bo
 		// With a limit, head and parts could each return other series, which would then lack samples.
 		sel.Limit = 0
 	}
-	// The head first: what it drops meanwhile is already in the parts.
-	runs, policies := make([][]chunk.Series, 1), db.policies.Load()
-	if withHead {
-		var err error
-		if runs[0], err = selectUnexpired(sel, policies.hidingFrom(sel.Mint), series.Always(), db.head.Select); err != nil {
-			return nil, fmt.Errorf("select from head: %w", err)
+	runs, err := db.selectRuns(ctx, sel, stones, withHead)
+	for attempt := 1; errors.Is(err, errPartReplaced); attempt++ {
+		if attempt == maxSummaryAttempts {
+			sel.Summaries = series.Summaries{}
 		}
+		runs, err = db.selectRuns(ctx, sel, stones, withHead)
 	}
-	ofParts, err := db.selectParts(ctx, sel, stones, policies)
 	if err != nil {
 		return nil, err
 	}
-	runs = append(runs, ofParts...)
 	if err := takeJoin(sel, runs); err != nil {
 		return nil, err
 	}
@@ -74,56 +71,107 @@ func (db *DB) selectSeries(ctx context.Context, sel series.Selector, withHead bo
 	return found, nil
 }
 
-// selectParts returns a run for each part in the time range.
-func (db *DB) selectParts(ctx context.Context, sel series.Selector, stones []*tombstone, policies *policies) ([][]chunk.Series, error) {
-	oldest := db.head.OldestSample() // What the head drops after this is in the parts below.
-	parts := db.parts.overlapping(sel.Mint, sel.Maxt)
-	if len(parts) == 0 {
+// selectRuns returns sorted runs that have the selected series together.
+func (db *DB) selectRuns(ctx context.Context, sel series.Selector, stones []*tombstone, withHead bool) (runs [][]chunk.Series, err error) {
+	// The head first: what it drops meanwhile is already in the parts.
+	var head []chunk.Series
+	policies := db.policies.Load()
+	if withHead {
+		if head, err = selectUnexpired(sel, policies.hidingFrom(sel.Mint), series.Always(), db.head.Select); err != nil {
+			return nil, fmt.Errorf("select from head: %w", err)
+		}
+	}
+
+	s := db.listParts(sel, stones, policies)
+	if whole, cached := s.wholeParts(); len(whole) > 0 {
+		return (&summarizedSelection{partSelection: s, whole: whole, summaries: cached}).selectSummarized(ctx, head)
+	}
+	all := make([]int, len(s.parts))
+	for i := range all {
+		all[i] = i
+	}
+	runs, err = s.each(ctx, all, func(_ int, p *part, sel series.Selector) ([]chunk.Series, error) { return s.selectPart(p, sel) })
+	return append([][]chunk.Series{head}, runs...), err
+}
+
+// partSelection selects from the parts in the time range of a selector.
+type partSelection struct {
+	db       *DB
+	sel      series.Selector
+	stones   []*tombstone
+	policies *policies
+
+	parts          []*part
+	oldestInHead   int64
+	readSuccessors sync.Map
+}
+
+func (db *DB) listParts(sel series.Selector, stones []*tombstone, policies *policies) *partSelection {
+	s := &partSelection{db: db, sel: sel, stones: stones, policies: policies}
+	s.oldestInHead = db.head.OldestSample() // What the head drops after this is in the parts below.
+	s.parts = db.parts.overlapping(sel.Mint, sel.Maxt)
+	return s
+}
+
+// selectorFor returns the selector for one of the parts.
+func (s *partSelection) selectorFor(index int) series.Selector {
+	sel := s.sel
+	sel.Days = sel.Days && alone(s.parts, index, s.oldestInHead)
+	return sel
+}
+
+// each calls read concurrently for the parts with these indexes, and returns its results. n is the position among the indexes.
+func (s *partSelection) each(
+	ctx context.Context, indexes []int, read func(n int, p *part, sel series.Selector) ([]chunk.Series, error),
+) ([][]chunk.Series, error) {
+	if len(indexes) == 0 {
 		return nil, nil
 	}
-	ahead := db.shareReadAhead(sel, parts)
+	parts := make([]*part, len(indexes))
+	for n, i := range indexes {
+		parts[n] = s.parts[i]
+	}
+	ahead := s.db.shareReadAhead(s.sel, parts)
 
 	// Nobody waits for a copy, and each of its readers would need memory for symbols.
 	maxReaders := maxReadersOfOne
-	if sel.Bulk || len(sel.Matchers) == 0 {
+	if s.sel.Bulk || len(s.sel.Matchers) == 0 {
 		maxReaders = 1
 	}
-	if len(parts) >= maxReadersOfOne {
-		sel.Workers = nil // The readers divide the work already.
-	}
 
-	runs, readSuccessors := make([][]chunk.Series, len(parts)), new(sync.Map)
-	return runs, db.readers.each(ctx, len(parts), maxReaders, func(i int) (err error) {
+	runs := make([][]chunk.Series, len(parts))
+	return runs, s.db.readers.each(ctx, len(parts), maxReaders, func(n int) (err error) {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		sel := sel
-		sel.Days = sel.Days && alone(parts, i, oldest)
-		if ahead != nil {
-			sel.ReadAhead = &ahead[i]
+		sel := s.selectorFor(indexes[n])
+		if len(parts) >= maxReadersOfOne {
+			sel.Workers = nil // The readers divide the work already.
 		}
-		runs[i], err = db.selectPart(parts[i], sel, stones, policies, readSuccessors)
+		if ahead != nil {
+			sel.ReadAhead = &ahead[n]
+		}
+		runs[n], err = read(n, parts[n], sel)
 		return err
 	})
 }
 
 // selectPart selects from a part or, if it is gone, from its successor, unless that was already read.
-func (db *DB) selectPart(
-	listed *part, sel series.Selector, stones []*tombstone, policies *policies, readSuccessors *sync.Map,
-) ([]chunk.Series, error) {
+func (s *partSelection) selectPart(listed *part, sel series.Selector) ([]chunk.Series, error) {
+	db := s.db
 	p := listed.acquire()
 	if p == nil {
 		return nil, nil
 	}
 	defer p.release()
 	if p != listed {
-		if _, read := readSuccessors.LoadOrStore(p, true); read {
+		if _, read := s.readSuccessors.LoadOrStore(p, true); read {
 			return nil, nil
 		}
 	}
 	m := p.Meta()
-	stones = reaching(stones, m)
-	expired, span := policies.hiding(p), series.Span{Mint: m.MinT, Maxt: m.MaxT}
+	stones := reaching(s.stones, m)
+	expired, span := s.policies.hiding(p), series.Span{Mint: m.MinT, Maxt: m.MaxT}
 	if sel.Days && p.hasDays() {
 		run, err := selectUnexpired(sel, expired, span, func(sel series.Selector) ([]chunk.Series, error) { return p.days.Select(db.store, sel) })
 		if err != nil && sel.Take != nil && sel.Take(0) != nil {

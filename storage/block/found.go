@@ -1,12 +1,10 @@
 package block
 
 import (
-	"encoding/binary"
 	"slices"
 	"unsafe"
 
 	"github.com/cespare/xxhash/v2"
-	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/keys"
@@ -89,14 +87,4 @@ func hashSelector(matchers []byte, shards *series.ShardSet) uint32 {
 
 func sameShards(a, b *series.ShardSet) bool {
 	return a == b || a != nil && b != nil && *a == *b
-}
-
-// appendMatchers appends a unique encoding of the matchers and their order.
-func appendMatchers(dst []byte, ms []*labels.Matcher) []byte {
-	for _, m := range ms {
-		dst = binary.AppendUvarint(append(dst, byte(m.Type)), uint64(len(m.Name)))
-		dst = binary.AppendUvarint(append(dst, m.Name...), uint64(len(m.Value)))
-		dst = append(dst, m.Value...)
-	}
-	return dst
 }

@@ -42,7 +42,7 @@ func (p *Part) remembered(
 	if err != nil {
 		return nil, err
 	}
-	question := appendMatchers(days.appendTo([]byte(about)), sel.Matchers)
+	question := series.AppendMatchersKey(days.appendTo([]byte(about)), sel.Matchers)
 	hidden := p.hidden.Load()
 	key := cacheKey{part: p.meta.Part, section: labelListSection, block: uint32(xxhash.Sum64(question))}
 	if a, ok := p.cache.get(key).(*labelList); ok {

@@ -26,7 +26,7 @@ const matchesSection keys.Section = 0xfc
 
 // matching returns the series that match and are not hidden, whatever their times and shards. The result is read-only.
 func (p *Part) matching(r pebble.Reader, sel series.Selector) (*roaring.Bitmap, error) {
-	text, hidden := appendMatchers(nil, sel.Matchers), p.hidden.Load()
+	text, hidden := series.AppendMatchersKey(nil, sel.Matchers), p.hidden.Load()
 	key := cacheKey{part: p.meta.Part, section: matchesSection, block: hashSelector(text, nil)}
 	if m, ok := p.cache.get(key).(*matchSet); ok {
 		if m.matchers == string(text) && m.hidden == hidden {

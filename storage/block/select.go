@@ -105,7 +105,7 @@ func (s *selection) request() []byte {
 	if s.days != (dayRange{}) {
 		text = strconv.AppendBool(text, s.sel.SkipChunks)
 	}
-	return appendMatchers(text, s.sel.Matchers)
+	return series.AppendMatchersKey(text, s.sel.Matchers)
 }
 
 // match evaluates the matchers and keeps the ordinals of the requested days and shards.

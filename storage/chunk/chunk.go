@@ -29,6 +29,8 @@ const (
 	// Thinned is a Packed chunk without most of its samples: see Fold. Only for days that were folded.
 	Thinned Encoding = 19
 
+	// Summarized has a Summary in place of the floats of its time, and may have no samples. It is never on disk or wire.
+	Summarized Encoding = 254
 	// Raw is a chunk of the head that was not encoded yet: see Open.Raw. It is never on disk or wire.
 	Raw Encoding = 255
 )

@@ -38,6 +38,8 @@ func (e Encoding) String() string {
 		return "windows"
 	case Thinned:
 		return "thinned"
+	case Summarized:
+		return "summary"
 	case Raw:
 		return "raw"
 	}

@@ -1,6 +1,7 @@
 package series
 
 import (
+	"encoding/binary"
 	"reflect"
 	"unsafe"
 
@@ -82,4 +83,14 @@ func hasField[T, F any](name string) bool {
 func setField[T, F any](of *T, name string, value F) {
 	f := reflect.ValueOf(of).Elem().FieldByName(name)
 	*(*F)(unsafe.Pointer(f.UnsafeAddr())) = value
+}
+
+// AppendMatchersKey appends a unique encoding of the matchers and their order.
+func AppendMatchersKey(dst []byte, ms []*labels.Matcher) []byte {
+	for _, m := range ms {
+		dst = binary.AppendUvarint(append(dst, byte(m.Type)), uint64(len(m.Name)))
+		dst = binary.AppendUvarint(append(dst, m.Name...), uint64(len(m.Value)))
+		dst = append(dst, m.Value...)
+	}
+	return dst
 }

@@ -113,6 +113,8 @@ type Selector struct {
 	Latest bool
 	// Raw allows chunk.Raw, which is quick to return and to read, but only by this process.
 	Raw bool
+	// Summaries allows summaries in place of samples, which only this process can read.
+	Summaries Summaries
 	// Bulk marks a selection of a copy, which is not repeated and passes chunks on as they are. Its series are not cached, and
 	// Take counts neither the index nor decoded timestamps.
 	Bulk bool

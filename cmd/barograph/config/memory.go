@@ -63,6 +63,15 @@ func (m Memory) LimitQueries(o *querier.Options) {
 	setDefault(&o.MaxMemory, m.MaxHeap(0))
 }
 
+// SummaryBytes returns the memory for the summaries of long windows: an eighth of that for all queries, or of its default if queries
+// are unlimited. It returns 0 if both are unknown.
+func (m Memory) SummaryBytes(forQueries int64) int64 {
+	if forQueries <= 0 {
+		forQueries = int64(m) / 4
+	}
+	return forQueries / 8
+}
+
 // MaxHeap returns how large queries may make the heap: four fifths of the memory, or query.max_memory if that is set and lower.
 func (m Memory) MaxHeap(maxMemory int64) int64 {
 	heap := int64(m) / 5 * 4

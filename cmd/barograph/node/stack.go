@@ -210,6 +210,7 @@ func (n *Node) storageOptions() storage.Options {
 		MayDrop:          n.mayDrop,
 		OutOfOrderWindow: time.Duration(n.cfg.Storage.OutOfOrderWindow),
 		ClosedBytes:      n.cfg.ChunkMemory(n.memory),
+		SummaryBytes:     n.memory.SummaryBytes(n.options.Query.Options().MaxBytes),
 	}
 	n.memory.LimitStorage(&o)
 	return o
