@@ -27,7 +27,9 @@ func TestPartsOverColumns(t *testing.T) {
 		"up":                                            1,
 		"absent(up)":                                    0, // Columns would gain nothing.
 		"sum(deriv(up[1m]))":                            1,
-		"rate(up[1m] smoothed)":                         0,
+		"rate(up[1m] smoothed)":                         1,
+		"resets(up[1m] anchored)":                       0,
+		"absent_over_time(up[1m])":                      1,
 		"histogram_quantile(.9, sum(rate(up[1m])))":     1,
 		"info(rate(up[1m]))":                            0,
 		"sum(rate(up[1m])) > scalar(sum(up offset 1h))": 1,

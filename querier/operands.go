@@ -249,6 +249,7 @@ func (v *vectorizer) read(ctx context.Context, x *eval.Expr, p eval.Params, read
 	sel := series.Selector{
 		Matchers: ms, Mint: readers.Mint, Maxt: readers.Maxt, Take: read.take, Workers: p.Pool(ctx),
 		Days: wanted.Days && !isMerged, Counters: wanted.Counters && !isMerged, Latest: wanted.Latest, Raw: !isMerged,
+		Summaries: wanted.Summaries,
 	}
 	ctx, selection := v.source.trace.Read(ctx, readers, explain.Series)
 	sets, err := e.fanout.Select(ctx, readers, sel)
@@ -264,7 +265,7 @@ func (v *vectorizer) read(ctx context.Context, x *eval.Expr, p eval.Params, read
 	if err != nil {
 		v.source.account.give(0, count) // The series are counted when they are read again.
 	}
-	if errors.Is(err, eval.ErrFallback) && len(ms) > 0 && !sel.Days { // promql does not know windows of a day.
+	if errors.Is(err, eval.ErrFallback) && len(ms) > 0 && !sel.Days && !sel.Summaries.Allowed() { // promql knows neither.
 		v.mu.Lock()
 		defer v.mu.Unlock()
 		v.source.selectors.of(ms[0]).selected = &selected{set: set.again(), mint: sel.Mint, maxt: sel.Maxt, taken: &read}

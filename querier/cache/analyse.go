@@ -99,10 +99,11 @@ func (a *analysis) visit(node parser.Node, w window) {
 			a.ok = false
 			return
 		}
-		a.selector(n.VectorSelector, w, n.Range.Milliseconds())
+		a.rangeSelector(n, w)
 		return
 	case *parser.VectorSelector:
-		a.selector(n, w, a.durations.Lookback)
+		a.ok = a.ok && !n.Anchored && !n.Smoothed
+		a.selector(n, w, a.durations.Lookback, 0)
 		return
 	case *parser.AggregateExpr:
 		a.ok = a.ok && !a.evaluatedOnce(n)
@@ -128,14 +129,30 @@ func (a *analysis) evaluatedOnce(n *parser.AggregateExpr) bool {
 	return !inner.reach.Moves
 }
 
-// selector adds the times that a selector reads. back is its range or the lookback.
-func (a *analysis) selector(expr parser.Expr, w window, back int64) {
-	n, ok := expr.(*parser.VectorSelector)
-	if !ok || n.OriginalOffsetExpr != nil || n.StartOrEnd != 0 || n.Anchored || n.Smoothed {
+// rangeSelector adds the times that a range selector reads. Its modifiers extend it by the lookback.
+func (a *analysis) rangeSelector(n *parser.MatrixSelector, w window) {
+	s, ok := n.VectorSelector.(*parser.VectorSelector)
+	lookback := a.durations.Lookback
+	switch {
+	case !ok:
+		a.ok = false
+	case s.Smoothed:
+		a.selector(s, w, n.Range.Milliseconds()+lookback, lookback)
+	case s.Anchored:
+		a.selector(s, w, n.Range.Milliseconds()+lookback, 0)
+	default:
+		a.selector(s, w, n.Range.Milliseconds(), 0)
+	}
+}
+
+// selector adds the times that a selector reads, from back milliseconds before its time until ahead after it.
+func (a *analysis) selector(n *parser.VectorSelector, w window, back, ahead int64) {
+	if n.OriginalOffsetExpr != nil || n.StartOrEnd != 0 {
 		a.ok = false
 		return
 	}
 	w = w.back(n.Timestamp, n.OriginalOffset, back)
+	w.to += ahead
 	a.selectors = append(a.selectors, Selector{Matchers: n.LabelMatchers, From: w.from, To: w.to, Fixed: w.fixed})
 
 	switch r := &a.reach; {

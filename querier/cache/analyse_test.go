@@ -21,6 +21,8 @@ func TestAnalyse(t *testing.T) {
 	for text, want := range map[string]Reach{
 		`m`:                                  moves(300, 0),
 		`sum by (a) (rate(m[10s])) / 2`:      moves(10_000, 0),
+		`rate(m[10s] anchored)`:              moves(10_300, 0),
+		`rate(m[10s] smoothed offset 1s)`:    moves(11_300, -700),
 		`m offset 5s`:                        moves(5300, -5000),
 		`m offset -5s`:                       moves(-4700, 5000),
 		`rate(m[1s] offset 2s) + m`:          moves(3000, 0),
@@ -45,7 +47,7 @@ func TestAnalyse(t *testing.T) {
 	for _, text := range []string{
 		`vector(1)`, `time()`, `1 + 2`, `m @ start()`, `sum(m @ end())`, `rate(m[5m] @ start())`, `max_over_time(m[1h:] @ end())`,
 		`rate(m[range()])`, `rate(m[1m+1m])`, `m offset (1m*2)`, `max_over_time(m[1h:step()])`, `m + step()`, `m + range()`, `m + start()`, `m + end()`,
-		`rate(m[5m] anchored)`, `rate(m[5m] smoothed)`, `m smoothed`, `info(m)`, `m offset 290000000y`,
+		`m smoothed`, `info(m)`, `m offset 290000000y`,
 		`quantile(time() % 2, m @ 7)`, `topk(scalar(m), abs(m @ 7)) + m`, `max_over_time(quantile(time(), m @ 7)[1h:])`,
 	} {
 		expr, err := p.ParseExpr(text)

@@ -37,8 +37,8 @@
 //
 // Analyse finds that in the expression: times relative to the step (ranges, lookback, offsets), and times that are the
 // same for all steps (@). Some queries are never cached, since their steps also depend on where the query starts or
-// ends: those with start(), end(), range(), step() or info(), with computed durations, and with anchored or smoothed
-// ranges.
+// ends: those with start(), end(), range(), step() or info(), with computed durations, and with a smoothed instant
+// selector.
 //
 // # Memory
 //

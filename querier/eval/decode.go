@@ -141,12 +141,14 @@ func (d *decoder) node(depth int) parser.Expr {
 		return d.call(depth)
 	case nodeSelector:
 		return d.selector()
-	case nodeRange:
+	case nodeRange, nodeAnchored, nodeSmoothed:
 		m := &parser.MatrixSelector{Range: d.duration()}
 		s, ok := d.node(depth).(*parser.VectorSelector)
 		if !ok {
 			d.Failf("a range of no selector")
+			return nothing
 		}
+		s.Anchored, s.Smoothed = kind == nodeAnchored, kind == nodeSmoothed
 		m.VectorSelector = s
 		return m
 	case nodeAggregate:

@@ -13,6 +13,7 @@ import (
 
 	"github.com/barograph-db/barograph/querier/partial"
 	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 // Several nodes can compute an expression, each over the series of its shards, if no value depends on series of two
@@ -172,13 +173,15 @@ type Selection struct {
 	Mint, Maxt int64
 	// Days, Counters and Latest are as in a series.Selector.
 	Days, Counters, Latest bool
+	// Summaries must be left out unless a single store has all samples of each series.
+	Summaries series.Summaries
 }
 
 // Selections returns the selections of the expression, in the order of the query.
 func (x *Expr) Selections(p Params) []Selection {
 	if op, ok := x.operator.(*scan); ok {
 		s := Selection{Matchers: x.Matchers(), Days: op.wholeDays(p.Grid), Counters: op.function.counter}
-		s.Latest = op.function.current && p.Grid.Steps == 1
+		s.Latest, s.Summaries = op.function.current && p.Grid.Steps == 1, op.summaries(p.Grid, x.mode)
 		s.Mint, s.Maxt = op.times(p.Grid, p.Lookback)
 		return []Selection{s}
 	}

@@ -15,6 +15,7 @@
 //	join            arithmetic or a comparison between two operands                      join.go
 //	setOperation    and, or, unless                                                      set.go
 //	bucketFunction  histogram_quantile and histogram_fraction                            buckets.go
+//	absence         absent_over_time                                                     absent.go
 //	passThrough     the series of its operand, for whatever follows an aggregation       operator.go
 //	vector          the function vector, and dates without an argument                   operator.go
 //	scalarOf        the function scalar                                                  scalar.go
@@ -52,9 +53,12 @@
 // histograms from the kept ones (thinnedrates.go). Instant selectors and other functions of histograms read the samples of package
 // estimate. A result that may differ from that of raw samples gets an info.
 //
+// A single step over a long window takes most of its floats as cached summaries from the store (summarized.go). Anchored and smoothed
+// ranges of floats have a kernel of their own (extended.go).
+//
 // Deltas have functions of their own (deltas.go), which package deltas defines.
 //
-// The rest is left to the engine. Some expressions are never planned: sorting, info, absent and absent_over_time, @ on a
+// The rest is left to the engine. Some expressions are never planned: sorting, info, absent, @ on a
 // subquery, and arguments that depend on series. The parts within them are, also in a subquery (nesting.go). Others end with
 // ErrFallback, depending on their series, and the engine then goes on from the results of their operands:
 //
@@ -63,5 +67,6 @@
 //   - histograms in overlapping chunks, as the samples of a subquery, or in an operation other than scaling;
 //   - series with the same labels, or the same key in a join, at the same step, which is mostly an error;
 //   - buckets without a valid le label;
-//   - sums beyond the range of floats.
+//   - anchored and smoothed ranges of histograms, deltas or windows;
+//   - sums beyond the range of floats, and summarized sums in which values of very different sizes cancel each other out.
 package eval

@@ -154,6 +154,15 @@ func (f *downsampled) load(chunks []chunk.Chunk, fn *function) (err error) {
 	return nil
 }
 
+// loadWindows is downsampled.load for the cursor's function and steps.
+func (e *scanCursor) loadWindows(chunks []chunk.Chunk) error {
+	f := &e.downsampled
+	if e.scan.function.joinsWindows() && f.parts == nil {
+		f.parts = stretches(e.work.allEnds, e.work.window)
+	}
+	return f.load(chunks, e.scan.function)
+}
+
 // evalDownsampled computes the values of a series of which some days are downsampled.
 func (e *scanCursor) evalDownsampled(s *input) (partial.Values, error) {
 	x, w := e.scan, e.work
@@ -161,10 +170,7 @@ func (e *scanCursor) evalDownsampled(s *input) (partial.Values, error) {
 		return e.currentOfDownsampled(s)
 	}
 	f := &e.downsampled
-	if x.function.joinsWindows() && f.parts == nil {
-		f.parts = stretches(w.allEnds, w.window)
-	}
-	if err := f.load(s.chunks, x.function); err != nil {
+	if err := e.loadWindows(s.chunks); err != nil {
 		return partial.Values{}, err
 	}
 	if err := w.load(f.samples, &e.want); err != nil {
@@ -176,7 +182,7 @@ func (e *scanCursor) evalDownsampled(s *input) (partial.Values, error) {
 	if err := w.eval(&x.windowFunction, e.floats); err != nil { // Exact for steps that see samples only.
 		return partial.Values{}, err
 	}
-	seen := f.eval(x, w, e.floats)
+	seen := f.eval(x, w, e.floats, nil)
 	if e.steps != nil {
 		e.steps.within(s.span).see(x, w, e.floats)
 	}
@@ -290,8 +296,9 @@ func (m *mixed) hasGauge(mint, maxt int64) bool {
 	return false
 }
 
-// eval computes the steps that see windows, and returns how many windows they see together.
-func (f *downsampled) eval(x *scan, w *work, out []float64) (seen int64) {
+// eval computes the steps that see windows, and returns how many windows they see together. If summary is not nil, there is only
+// one step, and the summary follows its samples.
+func (f *downsampled) eval(x *scan, w *work, out []float64, summary *chunk.Window) (seen int64) {
 	v, first, guesses := &f.view, 0, f.guesses
 	v.counter, v.ends, v.inside, v.guessed = x.function.counter, x.function.sees == seesEnds, false, false
 	v.interval = int64(math.Round(f.spacing))
@@ -304,7 +311,7 @@ func (f *downsampled) eval(x *scan, w *work, out []float64) (seen int64) {
 		for last < len(f.windows) && f.windows[last].FirstT <= end {
 			last++
 		}
-		if first == last {
+		if first == last && summary == nil {
 			continue
 		}
 		seen += int64(last - first)
@@ -327,6 +334,9 @@ func (f *downsampled) eval(x *scan, w *work, out []float64) (seen int64) {
 		v.guessed = v.guessed || len(guesses) > 0 && guesses[0].Mint <= end
 		v.reset(begin, end)
 		v.see(f.windows[first:last], w, i)
+		if summary != nil && summary.Count > 0 {
+			v.add(summary)
+		}
 		out[i] = partial.Absent
 		if v.count > 0 {
 			out[i] = x.function.windows(v, x.seconds)

@@ -26,6 +26,8 @@ import (
 //	                          | uvarint n | text ignored... | uvarint n | text included... | node | node
 //	             9 subquery   uvarint milliseconds | uvarint step | varint offset | node
 //	             10 text      text
+//	             11 anchored  as a range
+//	             12 smoothed  as a range
 //	text       = uvarint length | bytes
 //
 // The matchers of selectors are not in it. They are sent with the request, in the order of the selectors. Parentheses
@@ -48,6 +50,8 @@ const (
 	nodeJoin      = 8
 	nodeSubquery  = 9
 	nodeText      = 10
+	nodeAnchored  = 11
+	nodeSmoothed  = 12
 
 	flagBool      = 1 << 0
 	flagManyToOne = 1 << 1
@@ -104,7 +108,7 @@ func (m Mode) appendNode(dst []byte, e parser.Expr, depth int) ([]byte, bool) {
 	case *parser.VectorSelector:
 		return appendSelector(dst, n)
 	case *parser.MatrixSelector:
-		return m.appendNode(binary.AppendUvarint(append(dst, nodeRange), uint64(n.Range.Milliseconds())), n.VectorSelector, depth)
+		return m.appendNode(binary.AppendUvarint(append(dst, rangeKind(n)), uint64(n.Range.Milliseconds())), n.VectorSelector, depth)
 	case *parser.SubqueryExpr:
 		step := n.Step
 		if step == 0 {
@@ -123,6 +127,18 @@ func (m Mode) appendNode(dst []byte, e parser.Expr, depth int) ([]byte, bool) {
 		return m.appendNode(dst, n.Expr, depth)
 	}
 	return dst, false
+}
+
+// rangeKind returns the kind of a range's node. The modifiers are no flags, because a release that does not know a flag takes the
+// expression for corrupt, whereas it leaves an unknown kind to the node that asks.
+func rangeKind(n *parser.MatrixSelector) byte {
+	switch s, _ := n.VectorSelector.(*parser.VectorSelector); {
+	case s != nil && s.Anchored:
+		return nodeAnchored
+	case s != nil && s.Smoothed:
+		return nodeSmoothed
+	}
+	return nodeRange
 }
 
 func (m Mode) appendNodes(dst []byte, depth int, es ...parser.Expr) (_ []byte, ok bool) {

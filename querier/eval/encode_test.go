@@ -58,8 +58,13 @@ func setsOf(x *Expr) [][]*labels.Matcher {
 }
 
 func TestGoldenExpressions(t *testing.T) {
+	requireGoldenExpressions(t, "testdata/v1/expressions.bin", sent)
+	requireGoldenExpressions(t, "testdata/v1/extended-ranges.bin", []string{"sum(delta(m[5m] anchored))", "rate(m[1h] smoothed offset 1m)"})
+}
+
+func requireGoldenExpressions(t *testing.T, fixture string, texts []string) {
 	var all []byte
-	for i, text := range sent {
+	for i, text := range texts {
 		mode := Mode{StartTimes: i%2 == 0, DelayedNames: i == 0, SubqueryStep: time.Minute}
 		x := aggregationOf(t, text, mode)
 		b, ok := x.Append(nil)
@@ -85,7 +90,7 @@ func TestGoldenExpressions(t *testing.T) {
 		_, err = Decode(append(b, 0), sets)
 		require.ErrorIs(t, err, ErrCorrupt)
 	}
-	require.Equal(t, golden.Fixture(t, "testdata/v1/expressions.bin", all), all)
+	require.Equal(t, golden.Fixture(t, fixture, all), all)
 }
 
 // TestUnknownExpressions leaves unknown expressions to the node that asks. Those that no version sends are corrupt.

@@ -114,5 +114,8 @@ func (x *Expr) Operands(p Params) ([]*Expr, Params) {
 }
 
 // SharesOperands reports whether Prometheus' engine can use the results of the operands if the node ends with
-// ErrFallback. It can't if they have lost their names too early.
-func (x *Expr) SharesOperands() bool { return !x.mode.onlyDownsampled }
+// ErrFallback. It can't if they have lost their names too early, or are not in the query.
+func (x *Expr) SharesOperands() bool {
+	_, isAbsence := x.operator.(absence)
+	return !x.mode.onlyDownsampled && !isAbsence
+}

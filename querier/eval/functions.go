@@ -1,6 +1,9 @@
 package eval
 
-import "github.com/barograph-db/barograph/storage/chunk"
+import (
+	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/series"
+)
 
 // kernel computes one value for each step from the samples in its window.
 type kernel func(w *work, out []float64)
@@ -12,6 +15,10 @@ type function struct {
 	current   bool // It uses only the last sample within the lookback, unless that is a stale marker.
 	sees      sight
 	kernel    kernel
+	// perSecond: it is the rate of an extended range.
+	perSecond bool
+	// summary is what it needs of a long window. A function that has one also has windows, or is extended.
+	summary series.SummaryKind
 	// extremes: it needs only the least or the greatest value of a range.
 	extremes bool
 	// thinned: it needs no other histograms than a folded day has.
@@ -36,7 +43,8 @@ const (
 	seesFirst
 	seesLast
 	seesLastTwo
-	seesEnds // the first and the last, and all samples of a chunk in which a counter may have been reset
+	seesEnds    // the first and the last, and all samples of a chunk in which a counter may have been reset
+	seesBorders // like seesEnds, but the samples on both sides of the borders of an extended range
 )
 
 // The functions of instant selectors: none, and timestamp.
@@ -49,15 +57,15 @@ var (
 var rangeFunctions = map[string]*function{
 	"rate": {
 		thinned: true, falls: true, counter: true, sees: seesEnds, kernel: func(w *work, out []float64) { w.extrapolated(out, true, w.seconds) },
-		windows: (*view).extrapolated,
+		summary: series.SummarizeCounter, windows: (*view).extrapolated,
 	},
 	"increase": {
 		thinned: true, falls: true, counter: true, sees: seesEnds, kernel: func(w *work, out []float64) { w.extrapolated(out, true, 0) },
-		windows: func(v *view, _ float64) float64 { return v.extrapolated(0) },
+		summary: series.SummarizeCounter, windows: func(v *view, _ float64) float64 { return v.extrapolated(0) },
 	},
 	"delta": {
 		thinned: true, sees: seesEnds, kernel: func(w *work, out []float64) { w.extrapolated(out, false, 0) },
-		windows: func(v *view, _ float64) float64 { return v.extrapolated(0) },
+		summary: series.SummarizeEnds, windows: func(v *view, _ float64) float64 { return v.extrapolated(0) },
 	},
 	"irate": {
 		thinned: true, falls: true, sees: seesLastTwo, kernel: func(w *work, out []float64) { w.lastTwo(out, true) },
@@ -67,30 +75,45 @@ var rangeFunctions = map[string]*function{
 		sees: seesLastTwo, kernel: func(w *work, out []float64) { w.lastTwo(out, false) },
 		windows: func(v *view, _ float64) float64 { return v.lastTwo(false) },
 	},
-	"changes": {kernel: (*work).changes, windows: func(v *view, _ float64) float64 {
+	"changes": {kernel: (*work).changes, summary: series.SummarizeChanges, windows: func(v *view, _ float64) float64 {
 		return v.events(func(w *chunk.Window) int32 { return w.Changes }, chunk.Changed)
 	}},
-	"resets": {thinned: true, falls: true, kernel: (*work).resets, windows: func(v *view, _ float64) float64 {
+	"resets": {thinned: true, falls: true, kernel: (*work).resets, summary: series.SummarizeChanges, windows: func(v *view, _ float64) float64 {
 		return v.events(func(w *chunk.Window) int32 { return w.Resets }, fell)
 	}},
 	"first_over_time": {
-		thinned: true, keepsName: true, sees: seesFirst, kernel: (*work).first,
+		thinned: true, keepsName: true, sees: seesFirst, kernel: (*work).first, summary: series.SummarizeEnds,
 		windows: func(v *view, _ float64) float64 { return v.first().First },
 	},
 	"last_over_time": {
-		thinned: true, keepsName: true, sees: seesLast, kernel: (*work).last,
+		thinned: true, keepsName: true, sees: seesLast, kernel: (*work).last, summary: series.SummarizeEnds,
 		windows: func(v *view, _ float64) float64 { return v.last().Last },
 	},
-	"count_over_time":   {sees: seesNone, kernel: (*work).count, windows: func(v *view, _ float64) float64 { return float64(v.count) }},
-	"present_over_time": {thinned: true, sees: seesNone, kernel: (*work).present, windows: func(*view, float64) float64 { return 1 }},
-	"sum_over_time":     {kernel: (*work).sum, windows: func(v *view, _ float64) float64 { return v.sum() }},
-	"avg_over_time":     {kernel: (*work).avg, windows: func(v *view, _ float64) float64 { return v.sum() / float64(v.count) }},
-	"min_over_time": {extremes: true, kernel: func(w *work, out []float64) { w.extreme(out, 1) }, windows: func(v *view, _ float64) float64 {
-		return v.extreme(func(w *chunk.Window) float64 { return w.Least }, 1)
-	}},
-	"max_over_time": {extremes: true, kernel: func(w *work, out []float64) { w.extreme(out, -1) }, windows: func(v *view, _ float64) float64 {
-		return v.extreme(func(w *chunk.Window) float64 { return w.Most }, -1)
-	}},
+	"count_over_time": {
+		sees: seesNone, kernel: (*work).count, summary: series.SummarizeCount,
+		windows: func(v *view, _ float64) float64 { return float64(v.count) },
+	},
+	"present_over_time": {
+		thinned: true, sees: seesNone, kernel: (*work).present, summary: series.SummarizeCount,
+		windows: func(*view, float64) float64 { return 1 },
+	},
+	"sum_over_time": {kernel: (*work).sum, summary: series.SummarizeSum, windows: func(v *view, _ float64) float64 { return v.sum() }},
+	"avg_over_time": {
+		kernel: (*work).avg, summary: series.SummarizeSum,
+		windows: func(v *view, _ float64) float64 { return v.sum() / float64(v.count) },
+	},
+	"min_over_time": {
+		extremes: true, kernel: func(w *work, out []float64) { w.extreme(out, 1) }, summary: series.SummarizeExtremes,
+		windows: func(v *view, _ float64) float64 {
+			return v.extreme(func(w *chunk.Window) float64 { return w.Least }, 1)
+		},
+	},
+	"max_over_time": {
+		extremes: true, kernel: func(w *work, out []float64) { w.extreme(out, -1) }, summary: series.SummarizeExtremes,
+		windows: func(v *view, _ float64) float64 {
+			return v.extreme(func(w *chunk.Window) float64 { return w.Most }, -1)
+		},
+	},
 	"stdvar_over_time": {kernel: windowed(1, variance)},
 	"stddev_over_time": {kernel: windowed(1, deviation)},
 	"mad_over_time":    {kernel: (*work).absoluteDeviation},

@@ -33,6 +33,7 @@ type input struct {
 
 	// These are set by a scan.
 	downsampled bool // Some have windows in place of samples.
+	summarized  bool // Some have summaries in place of samples.
 	delta       bool // It has deltas, and the function a definition for them.
 	paired      bool // It has a twin in inputs.twins.
 	chunks      []chunk.Chunk

@@ -36,7 +36,10 @@ func (w *work) pick(sees sight) chunk.Picks {
 			w.picks.Set(int(hi) - 1)
 		}
 	}
-	if sees == seesEnds { // A counter may have been reset between chunks, too.
+	if sees == seesBorders {
+		w.pickBorders()
+	}
+	if sees == seesEnds || sees == seesBorders { // A counter may have been reset between chunks, too.
 		for _, s := range w.spans {
 			if w.joins(s) {
 				w.picks.Set(s.from - 1)

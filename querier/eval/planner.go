@@ -78,6 +78,8 @@ func (p planner) planCall(n *parser.Call) *Expr {
 		return p.planVector(n)
 	case "scalar":
 		return p.planScalar(n)
+	case "absent_over_time":
+		return p.planAbsence(n)
 	case "timestamp":
 		return p.planTimestamp(n)
 	}

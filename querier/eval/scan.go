@@ -20,7 +20,10 @@ type scan struct {
 }
 
 func (p planner) planScan(s *parser.VectorSelector, f windowFunction) *Expr {
-	if s.Anchored || s.Smoothed || s.OriginalOffset%time.Millisecond != 0 || s.Timestamp != nil && !p.once {
+	if s.OriginalOffset%time.Millisecond != 0 || s.Timestamp != nil && !p.once {
+		return nil
+	}
+	if (s.Anchored || s.Smoothed) && !f.extend(s, p.mode) {
 		return nil
 	}
 	f.shift, f.at = s.OriginalOffset.Milliseconds(), s.Timestamp
@@ -78,7 +81,7 @@ func prefetch(s *chunk.Series) (sum byte) {
 // add finds out from the chunks of a series how it must be read, and adds it to the run.
 func (x *scan) add(r *run, s chunk.Series, want *want) (err error) {
 	var markers []chunk.Chunk
-	if slices.ContainsFunc(s.Chunks, chunk.Chunk.Downsampled) && slices.ContainsFunc(s.Chunks, func(c chunk.Chunk) bool { return !c.Enc.Float() }) {
+	if slices.ContainsFunc(s.Chunks, chunk.Chunk.Downsampled) && slices.ContainsFunc(s.Chunks, func(c chunk.Chunk) bool { return !c.Enc.Float() && !isSummary(c) }) {
 		if s.Chunks, markers, err = chunk.SplitMarkers(s.Chunks); err != nil {
 			return err
 		}
@@ -103,6 +106,9 @@ func (x *scan) add(r *run, s chunk.Series, want *want) (err error) {
 		c := &s.Chunks[i]
 		switch {
 		case rawFloats(c) || want.skips(c):
+		case c.Enc == chunk.Summarized:
+			in.summarized = true
+			continue
 		case c.Enc == chunk.Windows:
 			in.downsampled = true
 		case want.histograms && hasHistograms(c):
@@ -120,6 +126,12 @@ func (x *scan) add(r *run, s chunk.Series, want *want) (err error) {
 	// If chunks overlap, the counter-reset hints of histograms depend on how the series is read: once, or step by step
 	// as the engine does.
 	if in.mixed && (in.downsampled || chunk.AnyOverlap(s.Chunks)) {
+		return ErrFallback
+	}
+	if in.summarized && (in.mixed || !summariesStandAlone(s.Chunks)) {
+		return ErrFallback
+	}
+	if x.isExtended() && (in.mixed || in.downsampled || s.Labels.IsDelta()) {
 		return ErrFallback
 	}
 	return r.add(in)
@@ -146,6 +158,7 @@ type scanCursor struct {
 	rates       *histogramRates    // set by the first series with histograms, if the function is rate or increase
 	mixed       *mixed             // set by the first series with histograms that rates can't evaluate
 	downsampled downsampled
+	summarized  summarized
 
 	samples, reads int64
 	steps          *Statistics // with Params.PerStep
@@ -196,6 +209,8 @@ func (e *scanCursor) evalSamples(s *input) (partial.Values, error) {
 	e.want.ends, e.want.reach = e.work.ends, e.work.window
 
 	switch {
+	case s.summarized:
+		return e.evalSummarized(s)
 	case s.mixed && e.scan.function.counter:
 		return e.evalRates(s)
 	case s.mixed:

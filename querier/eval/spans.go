@@ -18,7 +18,8 @@ func (g Grid) time(step int) int64 { return g.Start + int64(step)*g.Step }
 // is none it returns an adjacent one.
 func (f *windowFunction) spanOf(p *Params, mint, maxt int64) partial.Span {
 	g := p.Grid
-	firstEnd, lastEnd := g.Start-f.offset(g), g.time(g.Steps-1)-f.offset(g)
+	offset := f.windowOffset(g, p.Lookback)
+	firstEnd, lastEnd := g.Start-offset, g.time(g.Steps-1)-offset
 	reach := f.reach(p.Lookback)
 
 	s := partial.Span{To: g.Steps}

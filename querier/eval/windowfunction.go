@@ -21,6 +21,7 @@ type windowFunction struct {
 	seconds  float64      // the same in seconds
 	shift    int64        // the offset modifier, in milliseconds
 	at       *int64       // the @ modifier
+	smoothed bool         // the modifier of that name: see extended.go
 }
 
 // planRangeFunction plans a function of one range or subquery, and of constant numbers.
@@ -71,7 +72,7 @@ func (p planner) planRangeFunction(n *parser.Call) *Expr {
 	return x.named(n.Func.Name)
 }
 
-// offset returns how long before its step a window ends.
+// offset returns how long before its step a range ends.
 func (f *windowFunction) offset(g Grid) int64 {
 	if f.at != nil {
 		return f.shift + g.Start - *f.at
@@ -79,17 +80,24 @@ func (f *windowFunction) offset(g Grid) int64 {
 	return f.shift
 }
 
+// windowOffset returns how long before its step a window ends. It differs from offset only for a smoothed range.
+func (f *windowFunction) windowOffset(g Grid, lookback int64) int64 {
+	_, ahead := f.margins(lookback)
+	return f.offset(g) - ahead
+}
+
 // reach returns the length of a window.
 func (f *windowFunction) reach(lookback int64) int64 {
 	if f.function.current {
 		return lookback
 	}
-	return f.window
+	behind, ahead := f.margins(lookback)
+	return behind + f.window + ahead
 }
 
 // times returns the times of the first and the last sample that the function may see.
 func (f *windowFunction) times(g Grid, lookback int64) (mint, maxt int64) {
-	first := g.Start - f.offset(g)
+	first := g.Start - f.windowOffset(g, lookback)
 	return first - f.reach(lookback) + 1, first + int64(g.Steps-1)*g.Step
 }
 
@@ -150,6 +158,9 @@ func (w *work) eval(x *windowFunction, out []float64) error {
 	f := x.function
 	if !f.current {
 		w.measureAll()
+	}
+	if x.isExtended() {
+		w.placeInner()
 	}
 	if err := w.fill(w.pick(f.sees), f.counter); err != nil {
 		return err

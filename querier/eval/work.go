@@ -30,6 +30,10 @@ type work struct {
 	sorted    []float64
 	abscissas []float64
 	sums      []float64
+	// These are for extended ranges: see extended.go.
+	behind, ahead    int64
+	innerLo, innerHi []int32
+
 	// interrupted lets a slow function give up in the middle of a series. The run then fails: see run.work.
 	interrupted func() error
 }
@@ -49,7 +53,8 @@ type stepRange struct{ from, to, stride int }
 func newWork(f *windowFunction, g Grid, lookback int64, interrupted func() error) *work {
 	w, steps := works.Get().(*work), g.Steps
 	w.even, w.interrupted = stepRange{}, interrupted
-	w.step, w.window, w.offset, w.seconds = g.Step, f.reach(lookback), f.offset(g), f.seconds
+	w.step, w.window, w.offset, w.seconds = g.Step, f.reach(lookback), f.windowOffset(g, lookback), f.seconds
+	w.behind, w.ahead = f.margins(lookback)
 	w.lo, w.hi, w.allEnds = resized(w.lo, steps), resized(w.hi, steps), resized(w.allEnds, steps)
 	for i := range w.allEnds {
 		w.allEnds[i] = g.time(i) - w.offset

@@ -487,6 +487,9 @@ func (a *fanoutCall[T]) one(t *try[T], part plan.Part) (value T, err error) {
 	}
 	sel := a.sel
 	sel.Mint, sel.Maxt, sel.Shards = part.Mint, part.Maxt, part.Shards
+	if !a.plan.Whole(part) {
+		sel.Summaries = series.Summaries{} // They could not be merged with the samples of other replicas.
+	}
 	if sel.Take != nil {
 		sel.Take = t.hold
 	}

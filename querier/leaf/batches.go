@@ -70,17 +70,21 @@ type Size struct {
 
 // SizeOf returns zero unless the expression reads long ranges. Other queries are too many and too quick to pay for an estimate.
 func (l *Leaf) SizeOf(ctx context.Context, x *eval.Expr, p eval.Params) Size {
-	return l.sizeOf(ctx, x, p, true)
+	return l.sizeOf(ctx, x, p, series.Selector{Raw: true})
 }
 
-func (l *Leaf) sizeOf(ctx context.Context, x *eval.Expr, p eval.Params, hasDailyWindows bool) (size Size) {
+// sizeOf estimates the selections with the shards of base. Only the node's own store returns raw chunks, windows of a day and summaries.
+func (l *Leaf) sizeOf(ctx context.Context, x *eval.Expr, p eval.Params, base series.Selector) (size Size) {
 	store, ok := l.store.(Estimator)
 	if !ok || !x.ReadsLongRanges(p) {
 		return size
 	}
 	total := int64(0)
 	for _, s := range x.Selections(p) {
-		sel := series.Selector{Matchers: s.Matchers, Mint: s.Mint, Maxt: s.Maxt, Days: s.Days && hasDailyWindows}
+		sel := series.Selector{Matchers: s.Matchers, Mint: s.Mint, Maxt: s.Maxt, Shards: base.Shards}
+		if base.Raw {
+			sel.Days, sel.Summaries = s.Days, s.Summaries
+		}
 		n, err := store.EstimateBytes(ctx, bounded(ctx, sel))
 		if err != nil {
 			return size // The selection reports it.
@@ -113,7 +117,7 @@ func (l *Leaf) overBatches(ctx context.Context, read Select, sel series.Selector
 	var merged *eval.Part
 	memory := &peakMemory{take: sel.Take}
 	sel.Take = memory.add
-	size := l.sizeOf(ctx, req.Expr, req.Params, sel.Raw) // Only the node's own store returns raw chunks, and windows of a day.
+	size := l.sizeOf(ctx, req.Expr, req.Params, sel)
 	estimated := min(size.BatchBits, maxBits)
 	sharing := newSharing(req, workers, size)
 	for b := (batcher{bits: estimated, minBits: estimated, maxBits: maxBits, bytes: l.batchBytesFor(req.Params)}); !b.done(); {

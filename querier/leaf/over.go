@@ -28,6 +28,9 @@ func Over(ctx context.Context, read Select, sel series.Selector, req Request) (_
 	part, err := req.Expr.Part(ctx, func(s eval.Selection) (chunk.SeriesSet, error) {
 		sel.Matchers, sel.Mint, sel.Maxt, sel.Days, sel.Counters = s.Matchers, s.Mint, s.Maxt, s.Days, s.Counters
 		sel.Latest = s.Latest
+		if sel.Raw { // Only the node's own store returns raw chunks, and all samples of a series.
+			sel.Summaries = s.Summaries
+		}
 		set, err := read(ctx, sel)
 		if err != nil {
 			return nil, err

@@ -54,7 +54,7 @@ func (n tagged) Select(ctx context.Context, sel series.Selector) (chunk.SeriesSe
 	if want.none {
 		return &list{}, nil
 	}
-	sel.Matchers = want.stored
+	sel.Matchers, sel.Summaries = want.stored, series.Summaries{} // Two series may become one, and summaries cannot be merged.
 	if want.late != nil {
 		sel.Limit = 0
 	}
