@@ -43,7 +43,8 @@ func (e *Engine) share() *Engine {
 		opts: e.opts, promql: e.promql, parser: e.parser, view: e.view, fanout: e.fanout, local: e.local, memory: e.memory, helpers: e.helpers,
 		gate: e.gate, lookups: e.lookups, served: e.served, merges: e.merges, watch: e.watch, running: e.running, metrics: e.metrics,
 		forks: e.forks, own: e.own, pager: e.pager, sliceSizes: e.sliceSizes, expensive: e.expensive, blocks: e.blocks,
-		active: &activeFile{suspects: e.active.suspects}, // The slots of the file are for the queue of the first engine.
+		narrowsJoins: e.narrowsJoins,
+		active:       &activeFile{suspects: e.active.suspects}, // The slots of the file are for the queue of the first engine.
 	}
 }
 

@@ -21,6 +21,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/querier"
+	"github.com/barograph-db/barograph/querier/deltas"
 	"github.com/barograph-db/barograph/querier/leaf"
 	"github.com/barograph-db/barograph/querier/queriertest"
 	"github.com/barograph-db/barograph/storage/scope"
@@ -294,6 +295,8 @@ func (d *differential) request() request {
 		q.expr = d.local()
 	case 7, 8:
 		q.expr = d.aggregation(d.local())
+	case 9, 10, 11, 12:
+		q.expr = d.filteredJoin()
 	}
 	return d.atRandomTimes(q.expr)
 }
@@ -385,9 +388,16 @@ func (d *differential) compareWith(q request, cached bool) {
 	if diff != "" {
 		require.Fail(d.t, diff, "%s\npromql:  %s\ncolumns: %s", where, want.Value, got.Value)
 	}
+
+	// Annotations and statistics are those of the series that a narrowed join still reads.
+	if narrowing := d.plain.NarrowingLike(columns, expr); narrowing != d.plain {
+		want, err = ask(narrowing)
+		require.NoError(d.t, err, where)
+		defer want.Close()
+	}
 	said, own := notes(want, expr), notes(got, expr)
 	for again := 0; !slices.Equal(said, own) && again < 50; again++ { // The metric that an annotation names may depend on that order, too.
-		if other, err := ask(d.again); err == nil {
+		if other, err := ask(d.again.NarrowingLike(columns, expr)); err == nil {
 			said = notes(other, expr)
 			other.Close()
 		}
@@ -417,6 +427,11 @@ func (d *differential) compareWith(q request, cached bool) {
 func notes(r *querier.Result, expr string) []string {
 	warnings, infos := r.Warnings.AsStrings(expr, 0, 0)
 	all := slices.Concat(warnings, infos)
+	for i, note := range all {
+		if text := deltas.Info().Error(); strings.HasPrefix(note, text) {
+			all[i] = text // Prometheus has no such info, and only columns give it a position.
+		}
+	}
 	slices.Sort(all)
 	return all
 }

@@ -7,6 +7,7 @@
 //	  │  gate                        limits running and waiting queries
 //	  ▼
 //	promql.Engine                    parses
+//	  │  narrow                      copies matchers across joins
 //	  │  eval                        evaluates the parts that it supports, over columns and on all cores
 //	  ▼
 //	promql.Engine                    evaluates the rest, if any; reads series through Queryable, with estimates

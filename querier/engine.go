@@ -23,6 +23,7 @@ import (
 	"github.com/barograph-db/barograph/querier/fanout"
 	"github.com/barograph-db/barograph/querier/internal/slicing"
 	"github.com/barograph-db/barograph/querier/leaf"
+	"github.com/barograph-db/barograph/querier/narrow"
 	"github.com/barograph-db/barograph/querier/plan"
 	"github.com/barograph-db/barograph/querier/selectors"
 	"github.com/barograph-db/barograph/storage/cardinality"
@@ -61,6 +62,8 @@ type Engine struct {
 	blocks    *atomic.Pointer[[]Block]
 
 	sliceSizes slicing.Sizes
+	// narrowsJoins is set unless Prometheus' engine evaluates the queries just as they are written.
+	narrowsJoins bool
 	// fixedCores replaces GOMAXPROCS in tests.
 	fixedCores int
 
@@ -81,6 +84,8 @@ func New(store leaf.Store, opts Options) (*Engine, error) {
 		view:   opts.view(),
 		own:    leaf.New(store).Within(opts.MaxQueryBytes),
 		parser: NewParser(opts.Features),
+
+		narrowsJoins: !opts.Plain,
 	}
 	e.local, e.forks = e.own, new(atomic.Int64)
 	e.sliceSizes = slicing.SizesWithin(opts.MaxQueryBytes)
@@ -378,7 +383,14 @@ func (e *Engine) prepare(ctx context.Context, expr string, source promstorage.Qu
 		q.Close()
 		return nil, err
 	}
+	if s, ok := q.Statement().(*parser.EvalStmt); ok && q.source != nil && e.narrowsJoins {
+		q.narrowed = narrow.Joins(s.Expr, e.narrowOptions())
+	}
 	return q, nil
+}
+
+func (e *Engine) narrowOptions() narrow.Options {
+	return narrow.Options{RegionLabel: e.opts.Cluster.RegionLabel, TypeUnit: e.opts.has(featureTypeUnitLabels)}
 }
 
 // checkWindow returns an error if a range query has too many points, with the same text as Prometheus.

@@ -137,6 +137,8 @@ type Cluster struct {
 	PlansUnconfirmed func(placement.NodeID) bool
 	// Fit reports whether a node may be given a share of a large aggregation that others could answer. Default: none is.
 	Fit func(placement.NodeID) bool
+	// RegionLabel is set if the nodes are regions, and is the label that names them.
+	RegionLabel string
 }
 
 // view returns Cluster.View, or that of a single node.

@@ -26,7 +26,7 @@ func (e *Engine) plan(ctx context.Context, opts QueryOptions, build builder) (*R
 			res.Value = promql.Matrix{}
 		}
 		p := planner{engine: e, fetch: opts.NoPushDown, plan: explain.NewPlan(q.text, e.view().Self, stmt)}
-		p.plan.NoPushDown = opts.NoPushDown
+		p.plan.NoPushDown, p.plan.Narrowed = opts.NoPushDown, explain.NarrowingsOf(q.narrowed)
 		p.add(ctx, q.columns.parts(), unwrap(stmt.Expr))
 		if res.Plan = p.plan; scope.Of(ctx) != nil {
 			res.Plan.HideNodes()

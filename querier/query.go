@@ -12,6 +12,7 @@ import (
 	"github.com/barograph-db/barograph/querier/deltas"
 	"github.com/barograph-db/barograph/querier/fanout"
 	"github.com/barograph-db/barograph/querier/leaf"
+	"github.com/barograph-db/barograph/querier/narrow"
 	"github.com/barograph-db/barograph/storage/scope"
 )
 
@@ -27,6 +28,8 @@ type query struct {
 	source  *queryable  // nil if the series come from another Queryable
 	owner   bool        // the query must close the source's account
 	columns *vectorizer // nil if promql evaluates everything
+	// narrowed has the matchers that were copied across its joins.
+	narrowed []narrow.Copy
 	// admitted is set for a slice, which runs in the slot of the whole query.
 	admitted bool
 }
@@ -127,6 +130,7 @@ func (q *query) evaluate(ctx context.Context) *promql.Result {
 	}
 	if s, ok := q.Statement().(*parser.EvalStmt); ok && q.source != nil && q.source.trace != nil {
 		q.source.trace.Begin(q.text, q.engine.view().Self, s, q.waited)
+		q.source.trace.Narrowed(q.narrowed)
 	}
 	if err := q.compute(ctx); err != nil {
 		return &promql.Result{Err: err}

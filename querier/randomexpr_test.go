@@ -96,7 +96,13 @@ func (d *differential) function() string {
 	if d.rng.IntN(12) == 0 {
 		window = d.subquery()
 	}
-	switch d.rng.IntN(10) {
+	switch d.rng.IntN(13) {
+	case 10, 11:
+		function := d.pick("rate", "rate", "increase", "increase", "delta", "changes", "resets", "sum_over_time")
+		return fmt.Sprintf("%s(%s[%s] %s%s)", function, d.metric(), d.window(), d.pick("anchored", "smoothed"), d.modifier())
+	case 12:
+		absent := d.pick(`gauge{i="1", g="b"}`, `nothing{i="1", i="2", g="", le=~"1"}`, `req_total{i="0", __type__="counter"}`)
+		return "absent_over_time(" + d.pick(window, absent+"["+d.window()+"]") + ")"
 	case 0:
 		return fmt.Sprintf("quantile_over_time(%s, %s)", d.pick("0.5", "0", "1", "0.9", "2", "time() / 5000"), window)
 	case 1:
@@ -131,6 +137,31 @@ func (d *differential) join(depth int) string {
 	matching := d.pick("", "", "", " on (i)", " on (i, g)", " ignoring (g)", " ignoring (le)", " on ()", " on (g) group_left ()",
 		" on (g) group_right (le)", " on (i) group_left (g, le)", " ignoring (i) group_right (i)", " on (__name__, i)", " on (i) group_left (__name__)")
 	return fmt.Sprintf("(%s) %s%s (%s)", d.side(depth), op, matching, d.side(depth))
+}
+
+// filteredJoin returns an operation between series of which one side or both have matchers on the compared labels. Most sides have
+// several series for a value of g, and some have none for the matchers of the other side.
+func (d *differential) filteredJoin() string {
+	side := func() string {
+		selector := d.pick("req_total", "gauge", "gauge", "many", "lat_bucket", "mixed", "native") +
+			d.pick(`{i!="x"}`, `{i!="x"}`, `{g="a"}`, `{g=~"b|c"}`, `{g="none"}`, `{i="1", g="b"}`, `{i=~"1.*"}`, `{le="1"}`)
+		if d.rng.IntN(10) == 0 {
+			selector = `{__name__=~".+_total"}`
+		}
+		inner := d.pick(selector+d.modifier(), selector, fmt.Sprintf("%s(%s[%s])", d.pick("rate", "max_over_time", "absent_over_time"), selector, d.window()))
+		for range d.rng.IntN(3) {
+			inner = fmt.Sprintf(d.pick(
+				"max by (g) (%s)", "count by (g, i) (%s)", "max by (i) (%s)", "topk by (g) (1, %s)", "topk by (g) (2, %s)", "bottomk by (g, i) (1, %s)",
+				"topk(1, %s)", "max without (i) (%s)", "(%s > 3)", "(2 * %s)", "(%s or gauge)", `label_replace(%s, "g", "a", "i", "1")`,
+				`count_values by (g) ("g", round(%s, 0.37))`,
+			), inner)
+		}
+		return inner
+	}
+
+	on := d.pick(" on (g)", " on (g)", " on (g, i)", " on (i)", " on (g, le)", " on (g, __name__)")
+	operator := d.pick("*", ">", "== bool") + on + d.pick("", " group_left ()", " group_left ()", " group_right ()")
+	return fmt.Sprintf("(%s) %s (%s)", side(), d.pick(operator, operator, "and"+on, "unless"+on, "or"+on), side())
 }
 
 // local returns an operation that mostly matches each series with itself.

@@ -16,6 +16,8 @@ type Explanation struct {
 	Waited Seconds `json:"waited"`
 	// NoPushDown says that the client asked for series in place of partial results.
 	NoPushDown bool `json:"noPushDown,omitempty"`
+	// Narrowed has the selectors that got matchers from the other side of a join. Tree and Reads show them with those.
+	Narrowed []Narrowing `json:"narrowed,omitempty"`
 	// Slices are set if a range query ran in slices of time. Tree and Reads are then those of the slice with the most series.
 	Slices []Slice `json:"slices,omitempty"`
 	// Tree is the expression with what evaluated each part.

@@ -37,6 +37,8 @@ type Plan struct {
 	Step Seconds `json:"step"`
 	// NoPushDown says that the client asked for series in place of partial results.
 	NoPushDown bool `json:"noPushDown,omitempty"`
+	// Narrowed has the selectors that got matchers from the other side of a join. Tree and Reads show them with those.
+	Narrowed []Narrowing `json:"narrowed,omitempty"`
 	// Slices are set if a range query is expected to run in slices of time. Tree and Reads are then those of the first.
 	Slices []Slice `json:"slices,omitempty"`
 	// Tree is the whole expression. Selectors that Prometheus' engine reads itself are not in it.
@@ -107,6 +109,7 @@ func (x *Plan) String() string {
 	if x.NoPushDown {
 		b.WriteString(noPushDown)
 	}
+	printNarrowings(&b, x.Narrowed)
 	printSlices(&b, x.Slices, "first")
 	b.WriteByte('\n')
 	if x.Tree != nil {

@@ -15,6 +15,7 @@ func (x *Explanation) String() string {
 	if x.NoPushDown {
 		b.WriteString(noPushDown)
 	}
+	printNarrowings(&b, x.Narrowed)
 	printSlices(&b, x.Slices, "largest")
 	b.WriteByte('\n')
 	if x.Tree != nil {

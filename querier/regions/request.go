@@ -211,9 +211,10 @@ func (q *Request) cluster(self string, stored leaf.Node) querier.Cluster {
 	view := plan.NewView(plan.Cluster{Placement: p, Self: here.ID, Alive: func(placement.NodeID) bool { return true }})
 	view.Self = here
 	return querier.Cluster{
-		Self:  here.ID,
-		View:  func() plan.View { return view },
-		Reach: func(n plan.Node) (leaf.Node, error) { return nodes[number(n.ID)], nil },
+		Self:        here.ID,
+		RegionLabel: q.label,
+		View:        func() plan.View { return view },
+		Reach:       func(n plan.Node) (leaf.Node, error) { return nodes[number(n.ID)], nil },
 	}
 }
 
