@@ -261,9 +261,13 @@ func openMemoryDB(t *testing.T) *storage.DB { return openWithBudget(t, 0) }
 
 // openWithBudget is openMemoryDB with that much memory for series.
 func openWithBudget(t *testing.T, seriesBytes int64) *storage.DB {
-	db, err := storage.Open("data", storage.Options{
-		FS: vfs.NewMem(), WALSync: wal.Off, Retention: 200 * 365 * 24 * time.Hour, SeriesBytes: seriesBytes,
-	})
+	return runMemoryDB(t, storage.Options{Retention: 200 * 365 * 24 * time.Hour, SeriesBytes: seriesBytes})
+}
+
+// runMemoryDB opens a storage in memory, and runs it until the test ends.
+func runMemoryDB(t *testing.T, opts storage.Options) *storage.DB {
+	opts.FS, opts.WALSync = vfs.NewMem(), wal.Off
+	db, err := storage.Open("data", opts)
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(context.Background())
 	stopped := make(chan error)

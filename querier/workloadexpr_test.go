@@ -45,7 +45,11 @@ func (s shapes) rates() string {
 	if !s.wholeWindows {
 		metric = s.pick(metric, metric, metric, "events_total", "latency")
 	}
-	return fmt.Sprintf("%s(%s%s[%s])", s.pick("rate", "increase"), metric, s.filter(), s.window())
+	modifier := ""
+	if !s.wholeWindows {
+		modifier = s.pick("", "", "", " anchored", " smoothed")
+	}
+	return fmt.Sprintf("%s(%s%s[%s]%s)", s.pick("rate", "increase"), metric, s.filter(), s.window(), modifier)
 }
 
 func (s shapes) quantile() string {
@@ -87,6 +91,8 @@ func (s shapes) leaf() string {
 	switch {
 	case s.rng.IntN(20) == 0:
 		selector = `{__name__=~"pod_ready|container_memory"}`
+	case s.rng.IntN(20) == 0:
+		return "absent_over_time(" + selector + "[" + s.window() + "])"
 	case s.rng.IntN(10) == 0 && !s.wholeWindows:
 		return "increase(events_total[" + s.window() + "])"
 	}

@@ -40,7 +40,7 @@ var ciTests = []choice{
 	{dir: nodeDir, tests: "TestDamagedFiles|TestHistogramsAreAdmittedByTheirCost"},
 
 	{dir: "storage", tests: "TestPowerLossAtEverySync|TestCrashAtEveryStep"},
-	{dir: "querier", tests: "TestNativeDifferential|TestSlicedDifferential|TestDownsampledProperties|TestInterruptedWithinSeries"},
+	{dir: "querier", tests: "TestNativeDifferential|TestSlicedDifferential|TestRepeatedDifferential|TestDownsampledProperties|TestInterruptedWithinSeries"},
 	{dir: "querier", tests: "TestInterruptedOperations", subtests: "(one_node|three_nodes)"},
 	{dir: "cmd/barograph/config", tests: "TestVariantsOfConfiguration"},
 	{dir: "ruler/alertmanager", tests: "TestVariantsOfRouting"},
