@@ -258,17 +258,22 @@ func (v *vectorizer) read(ctx context.Context, x *eval.Expr, p eval.Params, read
 		read.give(0)
 		return nil, e.storageError(err)
 	}
-	set := &recorder{SeriesSet: merge.Sets(sets)}
+	set := merge.Sets(sets)
+	var recorded *recorder
+	if len(ms) > 0 && !sel.Days && !sel.Summaries.Allowed() { // promql knows neither windows of a day nor summaries.
+		recorded = &recorder{SeriesSet: set}
+		set = recorded
+	}
 	res, err := x.Run(ctx, set, p)
 	e.metrics.series.Add(float64(count))
 	e.metrics.bytes.Add(float64(bytes))
 	if err != nil {
 		v.source.account.give(0, count) // The series are counted when they are read again.
 	}
-	if errors.Is(err, eval.ErrFallback) && len(ms) > 0 && !sel.Days && !sel.Summaries.Allowed() { // promql knows neither.
+	if errors.Is(err, eval.ErrFallback) && recorded != nil {
 		v.mu.Lock()
 		defer v.mu.Unlock()
-		v.source.selectors.of(ms[0]).selected = &selected{set: set.again(), mint: sel.Mint, maxt: sel.Maxt, taken: &read}
+		v.source.selectors.of(ms[0]).selected = &selected{set: recorded.again(), mint: sel.Mint, maxt: sel.Maxt, taken: &read}
 		return nil, err
 	}
 	if closeErr := set.Close(); err == nil {

@@ -97,34 +97,56 @@ func (f *function) ofExtendedRanges(w *work, out []float64) {
 	if f.counter {
 		w.findResets()
 	}
+	f.ofMarkedRanges(w, out)
+}
 
-	resets := w.marks
+// ofMarkedRanges is ofExtendedRanges once the resets are in w.marks.
+func (f *function) ofMarkedRanges(w *work, out []float64) {
+	smoothed := w.ahead > 0
+	if smoothed {
+		w.interpolateBorders(out, f.counter)
+	}
+
+	values, resets := w.values, w.marks
+	lo, innerLo, innerHi, hi := w.lo[:len(out)], w.innerLo[:len(out)], w.innerHi[:len(out)], w.hi[:len(out)]
 	for i := range out {
-		left, right, ok := w.borderValues(i, f.counter)
-		if !ok {
+		first, end := innerLo[i], innerHi[i]
+		hasBefore, hasAfter := first > lo[i], end < hi[i]
+		if first == end && !(hasBefore && hasAfter) {
 			out[i] = partial.Absent
 			continue
 		}
-		out[i] = right - left
+
+		left, right := values[first], values[end-1]
+		switch {
+		case hasBefore && smoothed:
+			left = w.lefts[i]
+		case hasBefore:
+			left = values[first-1]
+		}
+		if hasAfter {
+			right = out[i]
+		}
+		result := right - left
 
 		if f.counter {
 			// Prometheus adds up what resets have lost before it adds that to the difference.
-			first, end := w.innerLo[i], w.innerHi[i]
 			lost, last := 0.0, left
 			if first < end {
-				lost, last = fall(left, w.values[first]), w.values[end-1]
+				lost, last = fall(left, values[first]), values[end-1]
 			}
 			for len(resets) > 0 && resets[0] <= first {
 				resets = resets[1:]
 			}
 			for j := 0; j < len(resets) && resets[j] < end; j++ {
-				lost += w.values[resets[j]-1]
+				lost += values[resets[j]-1]
 			}
-			out[i] += lost + fall(last, right)
+			result += lost + fall(last, right)
 		}
 		if f.perSecond {
-			out[i] /= w.seconds
+			result /= w.seconds
 		}
+		out[i] = result
 	}
 }
 
@@ -136,86 +158,72 @@ func fall(previous, v float64) float64 {
 	return 0
 }
 
-// borderValues returns the values at the start and the end of a step's range, or false if the function has no result.
-func (w *work) borderValues(step int, counter bool) (left, right float64, ok bool) {
-	first, end := int(w.innerLo[step]), int(w.innerHi[step])
-	hasBefore, hasAfter := first > int(w.lo[step]), end < int(w.hi[step])
-	if first == end && !(hasBefore && hasAfter) {
-		return 0, 0, false
-	}
+// interpolateBorders sets w.lefts to the values at the starts of all ranges, and rights to those at their ends. A value is undefined
+// unless the window has a sample on both sides of the border.
+func (w *work) interpolateBorders(rights []float64, counter bool) {
+	w.spell()
+	w.interpolate(rights, w.innerHi, w.ahead, counter)
 
-	left, right = w.values[first], w.values[end-1]
-	if hasBefore {
-		left = w.values[first-1]
+	// If the range is a multiple of the step, as Grafana's mostly are, it begins where an earlier one ends.
+	own := len(rights)
+	if length := w.window - w.behind - w.ahead; length%w.step == 0 {
+		own = int(min(length/w.step, int64(own)))
 	}
-	if w.ahead == 0 {
-		return left, right, true
-	}
+	w.lefts = resized(w.lefts, len(rights))
+	w.interpolate(w.lefts[:own], w.innerLo, w.window-w.behind, counter)
+	copy(w.lefts[own:], rights)
+}
 
+// interpolate computes, for the first steps, the value at some time before the end of the window. counts has the number of samples up
+// to that time. A counter that was reset has risen from zero.
+func (w *work) interpolate(dst []float64, counts []int32, before int64, counter bool) {
+	values, times, ends := w.values, w.times[:len(w.values)], w.ends[:len(dst)]
+	for i, n := range counts[:len(dst)] {
+		if n == 0 || int(n) == len(values) {
+			continue
+		}
+		from, v, next := times[n-1], values[n-1], values[n]
+		if t := ends[i] - before; t != from {
+			if counter && next < v {
+				v = 0
+			}
+			v += (next - v) * float64(t-from) / float64(times[n]-from)
+		}
+		dst[i] = v
+	}
+}
+
+// ofExtendedSummary computes the value of the only step from the summary of its range. It replaces the loaded samples by the few that
+// matter: those on both sides of the borders, and those before the resets.
+func (f *function) ofExtendedSummary(w *work, inner *chunk.Window, out []float64) {
+	first, end := int(w.innerLo[0]), int(w.innerHi[0])
+	hasBefore, hasAfter := first > int(w.lo[0]), end < int(w.hi[0])
+	var before, after series.Sample
 	if hasBefore {
-		left = w.interpolate(first-1, w.ends[step]-w.window+w.behind, counter)
+		before = series.Sample{T: w.at(first - 1), V: w.values[first-1]}
 	}
 	if hasAfter {
-		right = w.interpolate(end-1, w.ends[step]-w.ahead, counter)
-	}
-	return left, right, true
-}
-
-// interpolate returns the value at a time from that of a sample until the next. A counter that was reset has risen from zero.
-func (w *work) interpolate(sample int, t int64, counter bool) float64 {
-	from, v, next := w.at(sample), w.values[sample], w.values[sample+1]
-	if from == t {
-		return v
-	}
-	if counter && next < v {
-		v = 0
-	}
-	return v + (next-v)*float64(t-from)/float64(w.at(sample+1)-from)
-}
-
-// extendedOfSummary computes the value of the only step from the summary of its range. It replaces the loaded samples by the few that
-// matter for the borders.
-func (f *windowFunction) extendedOfSummary(w *work, inner *chunk.Window) float64 {
-	var times [4]int64
-	var values [4]float64
-	n := int32(0)
-	keep := func(t int64, v float64) {
-		times[n], values[n] = t, v
-		n++
+		after = series.Sample{T: w.at(end), V: w.values[end]}
 	}
 
-	if before := int(w.innerLo[0]) - 1; before >= int(w.lo[0]) {
-		keep(w.at(before), w.values[before])
+	w.times, w.values, w.marks = w.times[:0], w.values[:0], w.marks[:0]
+	keep := func(t int64, v float64) { w.times, w.values = append(w.times, t), append(w.values, v) }
+	if hasBefore {
+		keep(before.T, before.V)
 	}
-	first := n
+	w.lo[0], w.innerLo[0] = 0, int32(len(w.values))
 	if inner.Count > 0 {
 		keep(inner.FirstT, inner.First)
+		for _, drop := range inner.Drops {
+			keep(inner.FirstT, drop) // Its time does not matter.
+			w.marks = append(w.marks, int32(len(w.values)))
+		}
 		keep(inner.LastT, inner.Last)
 	}
-	end := n
-	if after := int(w.innerHi[0]); after < int(w.hi[0]) {
-		keep(w.at(after), w.values[after])
+	w.innerHi[0] = int32(len(w.values))
+	if hasAfter {
+		keep(after.T, after.V)
 	}
-	w.times, w.values = append(w.times[:0], times[:n]...), append(w.values[:0], values[:n]...)
-	w.lo[0], w.innerLo[0], w.innerHi[0], w.hi[0] = 0, first, end, n
-
-	left, right, ok := w.borderValues(0, f.function.counter)
-	if !ok {
-		return partial.Absent
-	}
-	result := right - left
-	if f.function.counter {
-		lost, last := 0.0, left
-		if inner.Count > 0 {
-			lost, last = fall(left, inner.First), inner.Last
-		}
-		for _, drop := range inner.Drops {
-			lost += drop
-		}
-		result += lost + fall(last, right)
-	}
-	if f.function.perSecond {
-		result /= w.seconds
-	}
-	return result
+	w.hi[0] = int32(len(w.values))
+	f.ofMarkedRanges(w, out)
 }

@@ -2,7 +2,6 @@ package eval
 
 import (
 	"math"
-	"slices"
 	"sort"
 	"time"
 
@@ -23,8 +22,13 @@ func (x *scan) summaries(g Grid, mode Mode) series.Summaries {
 	if x.function.summary == series.NoSummaries || g.Steps != 1 || x.window < minSummarizedWindow || usesStartTimes || mode.onlyDownsampled {
 		return series.Summaries{}
 	}
+	return series.Summaries{Kind: x.function.summary, Span: x.rangeOf(g)}
+}
+
+// rangeOf returns the times of the first step's range, without any margins.
+func (x *scan) rangeOf(g Grid) series.Span {
 	end := g.Start - x.offset(g)
-	return series.Summaries{Kind: x.function.summary, Span: series.Span{Mint: end - x.window + 1, Maxt: end}}
+	return series.Span{Mint: end - x.window + 1, Maxt: end}
 }
 
 func isSummary(c chunk.Chunk) bool { return c.Enc == chunk.Summarized }
@@ -46,20 +50,22 @@ func summariesStandAlone(chunks []chunk.Chunk) bool {
 
 // summarized evaluates series that have summaries.
 type summarized struct {
-	summaries, others []chunk.Chunk
-	total             chunk.Summary
-	window            chunk.Window
+	// inner has the summaries, and the chunks that can be summarized without their timestamps. outer has the other chunks.
+	inner, outer []chunk.Chunk
+	total        chunk.Summary
+	window       chunk.Window
 }
 
 // evalSummarized computes the only value of a series that has summaries.
 func (e *scanCursor) evalSummarized(s *input) (partial.Values, error) {
 	x, w, z := e.scan, e.work, &e.summarized
-	windows, err := e.loadBesideSummaries(s)
+	z.divide(s, x.rangeOf(e.params.Grid))
+	windows, err := e.loadOuter(s)
 	if err != nil {
 		return partial.Values{}, err
 	}
 
-	// Samples up to the last window of a downsampled day are added to the view together with the windows.
+	// The total gets the loaded samples of the range, except those that the view adds between the windows of downsampled days.
 	from, to := int(w.lo[0]), int(w.hi[0])
 	switch {
 	case x.isExtended():
@@ -71,49 +77,57 @@ func (e *scanCursor) evalSummarized(s *input) (partial.Values, error) {
 	default:
 		w.hi[0] = w.lo[0]
 	}
-	z.sumUp(x.function.summary, w, from, to)
-	if x.function.summary == series.SummarizeSum && !z.total.HasReliableSum() {
-		return partial.Values{}, ErrFallback
+	if err := z.sumUp(x.function.summary, w, from, to); err != nil {
+		return partial.Values{}, err
 	}
 
-	z.window, e.floats[0] = z.total.Window(), partial.Absent
-	samples := w.seen + chunk.CountSamples(z.summaries)
+	samples := w.seen + int64(z.total.Count()-(to-from))
 	t := tally{samples: samples, reads: samples + int64(len(windows)), widest: samples}
-	if x.isExtended() {
-		e.floats[0] = x.extendedOfSummary(w, &z.window)
-	} else {
-		t.samples += e.downsampled.eval(x, w, e.floats, &z.window)
-	}
-
 	if e.steps != nil {
 		e.steps.addStep(0, samples, samples)
+	}
+
+	z.window = z.total.Window()
+	if x.isExtended() {
+		x.function.ofExtendedSummary(w, &z.window, e.floats)
+	} else {
+		e.floats[0] = partial.Absent
+		t.samples += e.downsampled.eval(x, w, e.floats, &z.window)
 	}
 	s.points = present(e.floats)
 	s.floats, t.points = s.points > 0, int64(s.points)
 	return partial.Values{Floats: e.floats}, e.tally(t)
 }
 
-// loadBesideSummaries loads and places the samples of a series, and returns its windows.
-func (e *scanCursor) loadBesideSummaries(s *input) ([]chunk.Window, error) {
-	w, z, f := e.work, &e.summarized, &e.downsampled
-	z.summaries, z.others = z.summaries[:0], z.others[:0]
+// divide sorts the chunks of a series into inner and outer ones.
+func (z *summarized) divide(s *input, within series.Span) {
+	z.inner, z.outer = z.inner[:0], z.outer[:0]
+	isPlain := !s.downsampled && !chunk.AnyOverlap(s.chunks)
 	for _, c := range s.chunks {
-		if isSummary(c) {
-			z.summaries = append(z.summaries, c)
+		if isSummary(c) || isPlain && within.Contains(series.Span{Mint: c.MinT, Maxt: c.MaxT}) {
+			z.inner = append(z.inner, c)
 		} else {
-			z.others = append(z.others, c)
+			z.outer = append(z.outer, c)
 		}
 	}
+}
 
-	samples := z.others
+// loadOuter loads and places the samples of the outer chunks, and returns their windows.
+func (e *scanCursor) loadOuter(s *input) ([]chunk.Window, error) {
+	w, f, samples := e.work, &e.downsampled, e.summarized.outer
 	f.windows, f.guesses = f.windows[:0], f.guesses[:0]
-	if slices.ContainsFunc(samples, chunk.Chunk.Downsampled) {
+	if len(samples) == 0 { // Most pods have begun and ended within a long window.
+		w.times, w.values, w.rhythm = w.times[:0], w.values[:0], rhythm{}
+		w.lo[0], w.hi[0], w.seen = 0, 0, 0
+		return nil, nil
+	}
+
+	if s.downsampled {
 		if err := e.loadWindows(samples); err != nil {
 			return nil, err
 		}
 		samples = f.samples
 	}
-
 	if err := w.load(samples, &e.want); err != nil {
 		return nil, err
 	}
@@ -122,8 +136,8 @@ func (e *scanCursor) loadBesideSummaries(s *input) ([]chunk.Window, error) {
 	return f.windows, w.fill(nil, false)
 }
 
-// sumUp sets the total to the summaries, with some of the samples between them.
-func (z *summarized) sumUp(kind series.SummaryKind, w *work, from, to int) {
+// sumUp sets the total to the inner chunks, with some of the loaded samples between them.
+func (z *summarized) sumUp(kind series.SummaryKind, w *work, from, to int) error {
 	z.total.Reset(kind)
 	addSamples := func(until int) {
 		if from < until {
@@ -131,11 +145,20 @@ func (z *summarized) sumUp(kind series.SummaryKind, w *work, from, to int) {
 			from = until
 		}
 	}
-	for _, c := range z.summaries {
+	for _, c := range z.inner {
 		addSamples(w.firstAfter(from, to, c.MinT))
-		z.total.AddSummarized(c.Samples, c.Data)
+		if isSummary(c) {
+			z.total.AddSummarized(c.Samples, c.Data)
+		} else if err := z.total.AddChunk(c); err != nil {
+			return err
+		}
 	}
 	addSamples(to)
+
+	if kind == series.SummarizeSum && !z.total.HasReliableSum() {
+		return ErrFallback
+	}
+	return nil
 }
 
 // firstAfter returns the first of some samples that is later than t, or their end.

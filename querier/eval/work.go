@@ -33,6 +33,7 @@ type work struct {
 	// These are for extended ranges: see extended.go.
 	behind, ahead    int64
 	innerLo, innerHi []int32
+	lefts            []float64
 
 	// interrupted lets a slow function give up in the middle of a series. The run then fails: see run.work.
 	interrupted func() error

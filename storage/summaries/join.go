@@ -38,7 +38,7 @@ func (s *Selection) Join(others []chunk.Series, isAltered Altered) (Joined, erro
 	if err := s.take(int64(count+len(others)) * int64(unsafe.Sizeof(chunk.Series{}))); err != nil {
 		return Joined{}, err
 	}
-	j.result.Series = make([]chunk.Series, 0, max(count, len(others)))
+	j.result.Series = make([]chunk.Series, 0, count+len(others))
 
 	for _, list := range lists {
 		for i := range list {
