@@ -75,3 +75,15 @@ func TestComparisonIsReadOnce(t *testing.T) {
 		require.Equal(t, "No value of load meets the comparison in this time range: "+c.text+".", reasons[0].Text, c.expr)
 	}
 }
+
+func TestSamplesOfExtendedRangesAreCounted(t *testing.T) {
+	for _, text := range []string{"rate(gone[5m] anchored)", "increase(gone[5m] smoothed)"} {
+		expr, err := parser.NewParser(parser.Options{}).ParseExpr(text)
+		require.NoError(t, err)
+		d := &steady{}
+		reasons, err := Explain(t.Context(), d, text, expr, Window{Start: 0, End: 100, Step: 50}, 1)
+		require.NoError(t, err)
+		require.Equal(t, []string{"count(count_over_time(gone[5m]))"}, d.whole)
+		require.Equal(t, NoMetric, reasons[0].Cause)
+	}
+}

@@ -79,7 +79,7 @@ func (s *search) some(e parser.Expr, w Window) (bool, error) {
 	case parser.ValueTypeVector:
 		text = "count(" + e.String() + ")"
 	case parser.ValueTypeMatrix:
-		text = "count(count_over_time(" + e.String() + "))"
+		text = "count(count_over_time(" + plainRange(e) + "))"
 	default:
 		return true, nil
 	}
@@ -332,10 +332,24 @@ func (s *search) tooShort(n *parser.Call, m *parser.MatrixSelector, w Window, r 
 	return nil
 }
 
+// plainRange returns the text of a range without anchored or smoothed, which count_over_time does not accept.
+func plainRange(e parser.Expr) string {
+	m, ok := e.(*parser.MatrixSelector)
+	if !ok {
+		return e.String()
+	}
+	plain := *m
+	if selector, ok := m.VectorSelector.(*parser.VectorSelector); ok {
+		copied := *selector
+		copied.Anchored, copied.Smoothed, plain.VectorSelector = false, false, &copied
+	}
+	return plain.String()
+}
+
 // distance returns about how far apart the newest samples are; 0 is unknown.
 func (s *search) distance(m parser.MatrixSelector, end int64) (time.Duration, error) {
 	for _, m.Range = range []time.Duration{time.Minute, 5 * time.Minute, 30 * time.Minute, 6 * time.Hour} {
-		_, most, err := s.data.Evaluate(s.ctx, "max(count_over_time("+m.String()+"))", Window{Start: end, End: end, Step: 1}, 1)
+		_, most, err := s.data.Evaluate(s.ctx, "max(count_over_time("+plainRange(&m)+"))", Window{Start: end, End: end, Step: 1}, 1)
 		if err != nil {
 			return 0, err
 		}
