@@ -88,10 +88,19 @@ func (v *vectorizer) evaluate(ctx context.Context, x *eval.Expr, p eval.Params) 
 func (v *vectorizer) tryWays(ctx context.Context, x *eval.Expr, p eval.Params, work *tally) (*eval.Result, explain.By, error) {
 	e := v.source.engine
 	here := func(w way) (*eval.Result, error) {
-		if x.Scans() {
-			return v.read(ctx, x, p, w.read, work.what)
+		if !x.Scans() {
+			return v.over(ctx, x, p)
 		}
-		return v.over(ctx, x, p)
+		res, err := v.read(ctx, x, p, w.read, work.what)
+
+		// The summaries of sparse series take more memory than their samples, until they are cached.
+		if errors.Is(err, eval.ErrNeedsSamples) || exceedsQueryBytes(err) && x.Selections(p)[0].Summaries.Allowed() {
+			work.give(0)
+			plain := p
+			plain.NoSummaries = true
+			return v.read(ctx, x, plain, w.read, work.what)
+		}
+		return res, err
 	}
 
 	first := e.decide(ctx, x, p, v.source.fetch)

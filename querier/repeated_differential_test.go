@@ -120,6 +120,9 @@ func newRepetition(t *testing.T, seed uint64, nodes int) *repetition {
 	}
 
 	r.opts = querier.Options{Features: []string{"promql-experimental-functions"}}
+	if seed%5 == 4 {
+		r.opts.Features = append(r.opts.Features, "promql-delayed-name-removal")
+	}
 	opts := r.opts
 	opts.CacheBytes = 16 << 20
 	if nodes == 1 {

@@ -181,7 +181,7 @@ type Selection struct {
 func (x *Expr) Selections(p Params) []Selection {
 	if op, ok := x.operator.(*scan); ok {
 		s := Selection{Matchers: x.Matchers(), Days: op.wholeDays(p.Grid), Counters: op.function.counter}
-		s.Latest, s.Summaries = op.function.current && p.Grid.Steps == 1, op.summaries(p.Grid, x.mode)
+		s.Latest, s.Summaries = op.function.current && p.Grid.Steps == 1, x.summaries(op, &p)
 		s.Mint, s.Maxt = op.times(p.Grid, p.Lookback)
 		return []Selection{s}
 	}

@@ -37,6 +37,8 @@ type Params struct {
 	Trimmed bool
 	// PerStep asks for the statistics of each step.
 	PerStep bool
+	// NoSummaries makes long windows select samples. It is not sent to other nodes.
+	NoSummaries bool
 }
 
 // take calls Take, which the callers of Finish need not set.

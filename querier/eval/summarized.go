@@ -16,13 +16,18 @@ import (
 // minSummarizedWindow has at least two whole parts. A shorter window would save less than its summaries cost.
 const minSummarizedWindow = int64(6 * time.Hour / time.Millisecond)
 
-// summaries returns which samples the function can take as summaries.
-func (x *scan) summaries(g Grid, mode Mode) series.Summaries {
-	usesStartTimes := mode.StartTimes && x.function.falls
-	if x.function.summary == series.NoSummaries || g.Steps != 1 || x.window < minSummarizedWindow || usesStartTimes || mode.onlyDownsampled {
+// summaries returns which samples the node's function can take as summaries.
+func (x *Expr) summaries(op *scan, p *Params) series.Summaries {
+	if op.function.summary == series.NoSummaries || p.Grid.Steps != 1 || op.window < minSummarizedWindow || p.NoSummaries {
 		return series.Summaries{}
 	}
-	return series.Summaries{Kind: x.function.summary, Span: x.rangeOf(g)}
+
+	// With delayed name removal, the engine evaluates most functions outside of aggregations, from the selection that was made here.
+	usesStartTimes, isForEngine := x.mode.StartTimes && op.function.falls, x.mode.onlyDownsampled && x.op == 0
+	if usesStartTimes || isForEngine {
+		return series.Summaries{}
+	}
+	return series.Summaries{Kind: op.function.summary, Span: op.rangeOf(p.Grid)}
 }
 
 // rangeOf returns the times of the first step's range, without any margins.
@@ -156,7 +161,7 @@ func (z *summarized) sumUp(kind series.SummaryKind, w *work, from, to int) error
 	addSamples(to)
 
 	if kind == series.SummarizeSum && !z.total.HasReliableSum() {
-		return ErrFallback
+		return ErrNeedsSamples
 	}
 	return nil
 }

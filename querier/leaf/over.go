@@ -25,7 +25,7 @@ func Over(ctx context.Context, read Select, sel series.Selector, req Request) (_
 	}()
 	p := req.Params
 	p.Take, sel.Workers = sel.Take, p.Pool(ctx)
-	part, err := req.Expr.Part(ctx, func(s eval.Selection) (chunk.SeriesSet, error) {
+	selectSeries := func(s eval.Selection) (chunk.SeriesSet, error) {
 		sel.Matchers, sel.Mint, sel.Maxt, sel.Days, sel.Counters = s.Matchers, s.Mint, s.Maxt, s.Days, s.Counters
 		sel.Latest = s.Latest
 		if sel.Raw { // Only the node's own store returns raw chunks, and all samples of a series.
@@ -37,7 +37,13 @@ func Over(ctx context.Context, read Select, sel series.Selector, req Request) (_
 		}
 		sets = append(sets, set)
 		return set, nil
-	}, p)
+	}
+
+	part, err := req.Expr.Part(ctx, selectSeries, p)
+	if errors.Is(err, eval.ErrNeedsSamples) {
+		p.NoSummaries = true
+		part, err = req.Expr.Part(ctx, selectSeries, p)
+	}
 	if err != nil {
 		return nil, err
 	}
