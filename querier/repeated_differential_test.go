@@ -352,7 +352,9 @@ func (r *repetition) moveShard() {
 	require.NoError(r.t, err)
 	r.cluster.Move(shard, from, to)
 
-	require.NoError(r.t, r.dbs[from].Flush(ctx))
+	// The next sample begins a chunk on the receiver, and the first histogram of a chunk has no hint about counter resets. So it
+	// must begin one in the reference too.
+	r.eachDB((*storage.DB).Flush)
 	holdings, err := r.dbs[from].Holdings(ctx)
 	require.NoError(r.t, err)
 	require.NoError(r.t, r.dbs[from].DropShards(ctx, shards, holdings.Before))
