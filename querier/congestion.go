@@ -56,8 +56,8 @@ func (e *Engine) Congestion() *Congestion {
 
 	used := map[QueryKey]time.Duration{}
 	for _, x := range recent {
-		key := QueryKey{User: x.User, Dashboard: x.Dashboard, IP: x.IP}
-		if key.Dashboard == "" {
+		key := QueryKey{User: x.User, GrafanaRule: x.GrafanaRule, Dashboard: x.Dashboard, IP: x.IP}
+		if key.GrafanaRule == "" && key.Dashboard == "" {
 			key.Person = x.Person
 		}
 		if x.Rule || key == (QueryKey{}) {

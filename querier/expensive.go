@@ -21,10 +21,11 @@ const (
 
 // QueryKey identifies the repetitions of a query by one reader.
 type QueryKey struct {
-	// User is as in Running, and the other fields as in Asker. IP is only set without Person and Dashboard.
+	// User is as in Running, and the other fields as in Asker. IP is only set without GrafanaRule, Person and Dashboard.
 	User, Person, Dashboard, Panel, IP string
 	Rule                               bool
 	Query                              string
+	GrafanaRule                        string `json:",omitempty"`
 }
 
 // Expensive has the cost of all repetitions of a query.
@@ -82,8 +83,8 @@ type costEntry struct {
 func (e *costEntry) weight() time.Duration { return e.Evaluated + e.inherited }
 
 func queryKeyOf(user string, a *Asker, text string) QueryKey {
-	key := QueryKey{User: user, Person: a.Person, Dashboard: a.Dashboard, Panel: a.Panel, Rule: a.Rule, Query: shownQuery(text)}
-	if a.Person == "" && a.Dashboard == "" {
+	key := QueryKey{User: user, Person: a.Person, Dashboard: a.Dashboard, Panel: a.Panel, Rule: a.Rule, Query: shownQuery(text), GrafanaRule: a.GrafanaRule}
+	if a.GrafanaRule == "" && a.Person == "" && a.Dashboard == "" {
 		key.IP = a.IP
 	}
 	return key

@@ -101,7 +101,7 @@ type readerKey struct {
 
 func readerOf(ctx context.Context) readerKey {
 	a := askerOf(ctx)
-	key := readerKey{name: cmp.Or(a.Person, a.Dashboard, a.IP), node: a.Node}
+	key := readerKey{name: cmp.Or(a.GrafanaRule, a.Person, a.Dashboard, a.IP), node: a.Node}
 	if u := scope.UserOf(ctx); u != nil {
 		key.tenant = u.Tenant
 	}

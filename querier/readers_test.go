@@ -281,6 +281,26 @@ func TestCulpritIsFoundAndBlocked(t *testing.T) {
 	})
 }
 
+func TestEachRuleOfGrafanaIsAReader(t *testing.T) {
+	onTimedNode(t, Options{}, func(t *testing.T, n *timedNode) {
+		rule := func(uid string) context.Context {
+			return n.as("grafana", Asker{GrafanaRule: uid, Person: "grafana_scheduler", IP: "192.0.2.1"})
+		}
+		require.NotEqual(t, readerOf(rule("heavy")), readerOf(rule("light")))
+
+		var running []<-chan timedOutcome
+		for range 5 {
+			running = append(running, n.start(rule("heavy"), time.Minute))
+		}
+		time.Sleep(2 * longWait)
+		require.Equal(t, QueryKey{User: "grafana", GrafanaRule: "heavy"}, n.Congestion().Top)
+		for _, done := range running {
+			<-done
+		}
+		require.Equal(t, "heavy", n.Expensive()[0].GrafanaRule)
+	})
+}
+
 func TestWhatBlocksMatch(t *testing.T) {
 	e := newTestEngine(t, &fakeStore{}, Options{})
 	user := &scope.User{Name: "gateway", Tenant: "a|b", Scope: scope.New(labels.FromStrings("team", "x"), nil)}

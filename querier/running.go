@@ -34,6 +34,8 @@ type Asker struct {
 	// Person, Dashboard and Panel are what Grafana says about the request, and IP is the address that it first came from. None of
 	// them is verified.
 	Person, Dashboard, Panel, IP string
+	// GrafanaRule is the UID of the alert or recording rule of Grafana that has sent the request. It is not verified either.
+	GrafanaRule string
 	// HeaderBytes is the memory of the request's URL and headers.
 	HeaderBytes int64
 }

@@ -22,6 +22,7 @@ func AskerOf(r *http.Request) querier.Asker {
 	a := querier.Asker{
 		Client: r.RemoteAddr, Method: r.Method, Path: r.URL.Path, HeaderBytes: headerBytes(r),
 		Person: header("X-Grafana-User"), Dashboard: header("X-Dashboard-Uid"), Panel: header("X-Panel-Id"),
+		GrafanaRule: header("X-Rule-Uid"),
 	}
 
 	forwarded := header("X-Forwarded-For")

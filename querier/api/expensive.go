@@ -21,6 +21,8 @@ type expensiveQuery struct {
 	Samples   int64           `json:"samples"`
 	Bytes     int64           `json:"bytes"`
 	Last      explain.Time    `json:"last"`
+
+	GrafanaRule string `json:"grafanaRule,omitempty"`
 }
 
 // expensiveQueries shows a user with a scope only its own queries, without addresses.
@@ -49,7 +51,7 @@ func (a *API) expensiveQueries(r request) (response, error) {
 		shown = append(shown, expensiveQuery{
 			Query: x.Query, User: x.User, Person: x.Person, Dashboard: x.Dashboard, Panel: x.Panel, Client: x.IP, Rule: x.Rule,
 			Runs: x.Runs, Failures: x.Failures, Evaluated: explain.Seconds(x.Evaluated), Samples: x.Samples, Bytes: x.PeakBytes,
-			Last: explain.Time(x.Last.UnixMilli()),
+			Last: explain.Time(x.Last.UnixMilli()), GrafanaRule: x.GrafanaRule,
 		})
 	}
 	ans := response{data: shown}

@@ -32,10 +32,11 @@ type RunningQuery struct {
 	Rule   bool   `json:"rule"`
 	// User has sent the query, or owns the rule.
 	User string `json:"user,omitempty"`
-	// Person, Dashboard and Panel are from Grafana's headers.
-	Person    string `json:"person,omitempty"`
-	Dashboard string `json:"dashboard,omitempty"`
-	Panel     string `json:"panel,omitempty"`
+	// Person, Dashboard, Panel and GrafanaRule are from Grafana's headers.
+	Person      string `json:"person,omitempty"`
+	Dashboard   string `json:"dashboard,omitempty"`
+	Panel       string `json:"panel,omitempty"`
+	GrafanaRule string `json:"grafanaRule,omitempty"`
 	// Evaluated is the part of Duration in which it has held a slot. Sending is set while its client reads the result.
 	Evaluated explain.Seconds `json:"evaluated"`
 	Sending   bool            `json:"sending"`
@@ -47,7 +48,8 @@ func NewRunningQuery(r querier.Running, node string, now time.Time) RunningQuery
 		ID: r.ID, Node: node, Query: r.Query, Step: explain.Seconds(r.Step),
 		Began: explain.Time(r.Began.UnixMilli()), Duration: explain.Seconds(now.Sub(r.Began)),
 		Waiting: r.Waiting, Samples: r.Samples, Bytes: r.Bytes, Client: r.Client, Rule: r.Rule, User: r.User,
-		Person: r.Person, Dashboard: r.Dashboard, Panel: r.Panel, Evaluated: explain.Seconds(r.Evaluated), Sending: r.Sending,
+		Person: r.Person, Dashboard: r.Dashboard, Panel: r.Panel, GrafanaRule: r.GrafanaRule,
+		Evaluated: explain.Seconds(r.Evaluated), Sending: r.Sending,
 	}
 	if !r.Start.IsZero() { // The times of another node's request are unknown until it runs.
 		q.Start, q.End = explain.Time(r.Start.UnixMilli()), explain.Time(r.End.UnixMilli())

@@ -111,7 +111,9 @@ func TestAskerOf(t *testing.T) {
 	r.Header.Set("X-Grafana-User", "ren\xe9")
 	r.Header.Set("X-Dashboard-Uid", strings.Repeat("d", 10_000))
 	r.Header.Set("X-Panel-Id", "7")
+	r.Header.Set("X-Rule-Uid", "latency")
 	a := api.AskerOf(r)
+	require.Equal(t, "latency", a.GrafanaRule)
 	require.Equal(t, []string{"2001:db8::1", "ren\uFFFD", strings.Repeat("d", 256), "7"}, []string{a.IP, a.Person, a.Dashboard, a.Panel})
 	require.Greater(t, a.HeaderBytes, int64(10_000))
 }

@@ -3018,6 +3018,7 @@ components:
         person: {type: string, description: The header X-Grafana-User.}
         dashboard: {type: string, description: The header X-Dashboard-Uid.}
         panel: {type: string, description: The header X-Panel-Id.}
+        grafanaRule: {type: string, description: The header X-Rule-Uid.}
         evaluated: {type: number, description: Seconds for which it has held a slot.}
         sending: {type: boolean, description: Its client is reading the result.}
     ExpensiveQuery:
@@ -3029,7 +3030,8 @@ components:
         person: {type: string, description: The header X-Grafana-User.}
         dashboard: {type: string, description: The header X-Dashboard-Uid.}
         panel: {type: string, description: The header X-Panel-Id.}
-        client: {type: string, description: 'IP address of the client, if there is neither a person nor a dashboard.'}
+        grafanaRule: {type: string, description: The header X-Rule-Uid.}
+        client: {type: string, description: 'IP address of the client, if there is no person, dashboard or Grafana rule.'}
         rule: {type: boolean, description: It comes from a rule.}
         runs: {type: integer, description: Repetitions that took at least 10 ms.}
         failures: {type: integer, description: Runs that failed or were cancelled.}

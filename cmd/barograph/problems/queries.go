@@ -34,6 +34,7 @@ func describeConsumer(k querier.QueryKey) string {
 			parts = append(parts, fmt.Sprintf("%s %.64q", kind, name))
 		}
 	}
+	add("the Grafana rule", k.GrafanaRule)
 	add("the dashboard", k.Dashboard)
 	add("the person", k.Person)
 	add("the address", k.IP)

@@ -32,8 +32,8 @@ type Query struct {
 	Err   error
 	// Client begins with the host and port of the client. Method is empty if the query is not from an HTTP request.
 	Client, Method, Path string
-	// Person, Dashboard and Panel are from Grafana's headers.
-	Person, Dashboard, Panel string
+	// Person, Dashboard, Panel and GrafanaRule are from Grafana's headers.
+	Person, Dashboard, Panel, GrafanaRule string
 	// Took is the whole duration. The other fields are those of querier.Cost.
 	Took, Evaluated    time.Duration
 	Samples, PeakBytes int64
@@ -53,6 +53,7 @@ type line struct {
 	Person      string             `json:"person,omitempty"`
 	Dashboard   string             `json:"dashboard,omitempty"`
 	Panel       string             `json:"panel,omitempty"`
+	GrafanaRule string             `json:"grafanaRule,omitempty"`
 	Cost        cost               `json:"cost"`
 }
 
@@ -86,7 +87,7 @@ func encode(ctx context.Context, q Query, now time.Time) ([]byte, error) {
 		l.Error = excerpt.Head(q.Err.Error(), maxTextBytes, "…")
 	}
 	l.Stats = q.statistics()
-	l.Person, l.Dashboard, l.Panel = q.Person, q.Dashboard, q.Panel
+	l.Person, l.Dashboard, l.Panel, l.GrafanaRule = q.Person, q.Dashboard, q.Panel, q.GrafanaRule
 	l.Cost = cost{Duration: q.Took.Seconds(), Evaluated: q.Evaluated.Seconds(), Samples: q.Samples, Bytes: q.PeakBytes}
 	if q.Method != "" {
 		address, _, _ := strings.Cut(q.Client, " ")

@@ -4,6 +4,7 @@ export interface Caller {
   person?: string
   dashboard?: string
   panel?: string
+  grafanaRule?: string
   client?: string
   for?: string
   rule: boolean
@@ -11,5 +12,6 @@ export interface Caller {
 
 export function describeCaller(q: Caller): string {
   const origin = q.rule ? 'rule evaluation' : q.for ? `on behalf of node ${q.for}` : q.client
-  return [q.user, q.person, q.dashboard && `dashboard ${q.dashboard}`, q.panel && `panel ${q.panel}`, origin].filter(Boolean).join(', ')
+  const grafana = [q.grafanaRule && `Grafana rule ${q.grafanaRule}`, q.dashboard && `dashboard ${q.dashboard}`, q.panel && `panel ${q.panel}`]
+  return [q.user, q.person, ...grafana, origin].filter(Boolean).join(', ')
 }

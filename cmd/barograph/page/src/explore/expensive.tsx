@@ -27,7 +27,7 @@ const columns: Column[] = [
   { title: 'Memory', width: '80px', number: true },
 ]
 
-const keyOf = (q: Expensive): string => JSON.stringify([q.user, q.person, q.dashboard, q.panel, q.client, q.rule, q.query])
+const keyOf = (q: Expensive): string => JSON.stringify([q.user, q.person, q.dashboard, q.panel, q.grafanaRule, q.client, q.rule, q.query])
 
 const row = (q: Expensive): { kind: string; cells: (string | JSX.Element)[] } => ({
   kind: 'whole',
