@@ -76,7 +76,7 @@ func DashboardReads(text []byte, parse func(string) (parser.Expr, error)) ([]Rea
 			}
 		}
 		for _, r := range reads {
-			all[Read{strings.Clone(r.Metric), r.Pattern}] = true
+			all[Read{Metric: strings.Clone(r.Metric), Pattern: r.Pattern}] = true
 		}
 	})
 	return slices.Collect(maps.Keys(all)), err

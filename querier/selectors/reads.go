@@ -16,6 +16,8 @@ type Read struct {
 	Metric string
 	// Pattern is a selector in braces. It has either matchers of the name, or the others.
 	Pattern string
+	// Preview is set if the selector has the matcher with which Grafana's Drilldown marks its previews of metrics.
+	Preview bool
 }
 
 // Everything is the pattern that matches all series.
@@ -30,6 +32,22 @@ const (
 
 // AppendReads appends what a selector reads.
 func AppendReads(dst []Read, ms []*labels.Matcher) []Read {
+	first := len(dst)
+	dst = appendTargets(dst, ms)
+	if slices.ContainsFunc(ms, marksPreview) {
+		for i := range dst[first:] {
+			dst[first+i].Preview = true
+		}
+	}
+	return dst
+}
+
+func marksPreview(m *labels.Matcher) bool {
+	return m.Name == "__ignore_usage__" && m.Type == labels.MatchEqual && m.Value == ""
+}
+
+// appendTargets appends the metrics that a selector names, or else its pattern.
+func appendTargets(dst []Read, ms []*labels.Matcher) []Read {
 	var ofName []*labels.Matcher
 	for _, m := range ms {
 		switch {

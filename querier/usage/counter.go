@@ -80,7 +80,7 @@ func (c *Counter) serveRecent(context.Context, rpc.Identity, []byte) ([]byte, er
 	return t.encode(header{commits: commits}), nil
 }
 
-// Record counts what a request of the context's user reads.
+// Record counts what a request of the context's user reads, except for previews.
 func (c *Counter) Record(ctx context.Context, reads []selectors.Read) {
 	within, now := selectors.Everything, c.opts.Now().Unix()
 	if s := scope.Of(ctx); s != nil {
@@ -89,6 +89,9 @@ func (c *Counter) Record(ctx context.Context, reads []selectors.Read) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, r := range reads {
+		if r.Preview {
+			continue
+		}
 		c.mu.recent.add(within, r, use{now, 1})
 		if n := c.mu.recent.trim(); n > 0 {
 			c.evicted.Add(float64(n))

@@ -2,9 +2,12 @@ package usage
 
 import (
 	"log/slog"
+	"maps"
+	"slices"
 	"testing"
 	"time"
 
+	"github.com/prometheus/prometheus/promql/parser"
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/peers/peerstest"
@@ -55,4 +58,14 @@ func TestReportWaitsForCommittedCounts(t *testing.T) {
 			require.EqualValues(t, 1, all.scopes[selectors.Everything].byRead[up].count)
 		}
 	})
+}
+
+func TestPreviewsAreNotCounted(t *testing.T) {
+	expr, err := parser.NewParser(parser.Options{}).ParseExpr(`browsed{__ignore_usage__=""} + {job="a", __ignore_usage__=""} + graphed`)
+	require.NoError(t, err)
+	counter := newFollowers(&State{})[0].counter
+	counter.Record(t.Context(), selectors.Reads(expr))
+
+	counted, _ := counter.uncommitted()
+	require.Equal(t, []selectors.Read{{Metric: "graphed"}}, slices.Collect(maps.Keys(counted.scopes[selectors.Everything].byRead)))
 }
