@@ -34,23 +34,6 @@ func (e *InvalidError) Error() string { return e.Err.Error() }
 // Unwrap returns the cause.
 func (e *InvalidError) Unwrap() error { return e.Err }
 
-// checkNamespace returns an error unless the name is safe in a path and in a log.
-func checkNamespace(name string) error {
-	wrong := func(c rune) bool { return c == '/' || c == '\\' || !unicode.IsPrint(c) }
-	switch {
-	case name == "" || len(name) > maxNamespace:
-		return &InvalidError{fmt.Errorf("the namespace must have 1 to %d bytes", maxNamespace)}
-	case !utf8.ValidString(name):
-		return &InvalidError{errors.New("the namespace is not valid UTF-8")}
-	}
-	for _, c := range name {
-		if wrong(c) {
-			return &InvalidError{fmt.Errorf("the namespace must not contain %q", c)}
-		}
-	}
-	return nil
-}
-
 // checkOwner returns an error unless the name is safe in a log. It may be empty.
 func checkOwner(name string) error {
 	if len(name) > maxOwner || !utf8.ValidString(name) || strings.ContainsFunc(name, func(c rune) bool { return !unicode.IsPrint(c) }) {
@@ -101,7 +84,7 @@ func (r *Ruler) setGroup(ctx context.Context, c ledger.Set, text []byte) error {
 		r.opts.Uploaded(ctx, group.Name)
 	}
 	key := rules.Key{Owner: owner, Namespace: namespace, Name: group.Name}
-	if err := r.refuseFile(key); err != nil {
+	if err := cmp.Or(r.refuseFile(key), r.checkSlashes(key)); err != nil {
 		return err
 	}
 	c.Name, c.YAML = group.Name, group.YAML

@@ -92,7 +92,7 @@ func TestRuleAPIWithoutQuorum(t *testing.T) {
 		require.LessOrEqual(t, time.Since(began), 15*time.Second)
 		require.Equal(t, http.StatusForbidden, ask(http.MethodPost, "/config/v1/rules/team", group, "Sec-Fetch-Site", "cross-site").Code)
 		require.Equal(t, http.StatusForbidden, ask(http.MethodDelete, "/config/v1/rules/team", "", "Sec-Fetch-Site", "cross-site").Code)
-		for _, namespace := range []string{"a%2Fb", "a%5Cb", "a%00b", "%ff", strings.Repeat("a", 257)} {
+		for _, namespace := range []string{"%2Fa", "a%5Cb", "a%00b", "%ff", strings.Repeat("a", 257)} {
 			w := ask(http.MethodPost, "/config/v1/rules/"+namespace, group)
 			require.Equal(t, http.StatusBadRequest, w.Code, namespace)
 		}

@@ -82,6 +82,8 @@ type Options struct {
 	// Notify queues alerts for the Alertmanagers. It must not block.
 	Notify func([]Notice)
 
+	// SlashesSupported reports whether all nodes support slashes in the namespaces of the rule API. It is nil on a single node.
+	SlashesSupported func() bool
 	// Rollout is nil on a single node, whose files always take effect.
 	Rollout Rollout
 

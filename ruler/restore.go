@@ -28,6 +28,9 @@ func (r *Ruler) RestoreGroup(ctx context.Context, s ledger.Source, at int64) (ad
 	if group.Name != s.Name {
 		return false, &InvalidError{fmt.Errorf("its definition has the name %.200q", group.Name)}
 	}
+	if err := r.checkSlashes(key); err != nil {
+		return false, err
+	}
 	if now := r.opts.Clock.Now().UnixMilli(); at <= 0 || at > now {
 		at = now
 	}

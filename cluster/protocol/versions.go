@@ -69,6 +69,8 @@ const (
 	StateChecksums = Release080 // The files placement, horizon, repair.json and fill.json have checksums.
 	ComparedLists  = Release080 // commands that replace the list of a pushed group only if it has not changed
 
+	NamespaceSlashes = Release080 // in the rule API; earlier releases could not remove or restore such a group
+
 	// Recorded is the first version that is committed to Raft, and Inferred the last one that takes effect without that.
 	Recorded = Release050
 	Inferred = Recorded - 1

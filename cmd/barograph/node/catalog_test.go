@@ -53,7 +53,7 @@ func TestImportCatalog(t *testing.T) {
 			{Namespace: "team", Name: "taken", Definition: "{name: taken, rules: [{record: theirs, expr: vector(1)}]}"},
 			{Namespace: "team", Name: "wrong", Definition: "{name: wrong, rules: [{record: r, expr: 'sum('}]}"},
 			{Namespace: "team", Name: "misnamed", Definition: "{name: taken, rules: [{record: theirs, expr: vector(1)}]}"},
-			{Namespace: "a/b", Name: "g", Definition: "{name: g, rules: [{record: r, expr: vector(1)}]}"},
+			{Namespace: "/a", Name: "g", Definition: "{name: g, rules: [{record: r, expr: vector(1)}]}"},
 		},
 		PushedGroups: []catalog.PushedGroup{pushed("backup"), pushed("without samples")},
 		Metadata: []frame.Metadata{

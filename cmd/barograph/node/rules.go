@@ -59,6 +59,7 @@ func (s *stack) openRules(*scope) (err error) {
 	if s.member != nil {
 		publishes := func(id placement.NodeID) bool { return s.member.cluster.Supports(id, protocol.RuleFileVotes) }
 		opts.Rollout = rollout.Gossip{Peers: s.peers, Publishes: publishes}
+		opts.SlashesSupported = func() bool { return s.member.cluster.AllSupport(protocol.NamespaceSlashes) }
 		opts.Writable = func() bool { return s.fitness.Writable(s.peers) }
 		if r.former, err = s.formerStates(s.peers.Self()); err != nil {
 			return err
