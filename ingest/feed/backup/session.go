@@ -100,6 +100,9 @@ func (b *Backup) open(ctx context.Context, d *destination, startOver bool) (*ses
 	from, origin := s.checkpoint.resume(h, circumstances{location: s.location, writing: b.writing, startOver: startOver})
 	switch origin {
 	case vanished:
+		if _, err := s.archive.Manifest(ctx, from); err == nil {
+			return nil, fmt.Errorf("%s has %s, but does not list it; %w", s.location, s.archive.Path(from.Key), bucket.ErrBucketInEndpoint)
+		}
 		return nil, vanishedError(s.location + " lacks " + s.archive.Path(from.Key))
 	case empty:
 		return s, s.start(ctx, d.bucket)

@@ -47,8 +47,9 @@ type s3 struct {
 
 	mu struct {
 		sync.Mutex
-		client    *minio.Core // nil before the first call
-		transport *http.Transport
+		client      *minio.Core // nil before the first call
+		transport   *http.Transport
+		authorities []byte // the CA file that they were created with
 	}
 }
 
@@ -204,7 +205,10 @@ func (s *s3) list(ctx context.Context, prefix string, recursive bool, visit func
 	return s.retry(ctx, "list", prefix, func(c *minio.Core) error {
 		skipped := 0
 		for object := range c.ListObjectsIter(ctx, s.bucket, opts) {
-			if r, ok := errors.AsType[minio.ErrorResponse](object.Err); ok && r.Code == minio.NoSuchKey && len(visited) == 0 {
+			if isNoSuchKey(object.Err) && len(visited) == 0 {
+				if s.endpointIncludesBucket(ctx, c) {
+					return ErrBucketInEndpoint
+				}
 				break // Servers that keep objects in a file system answer this for an empty prefix.
 			}
 			if object.Err != nil {
@@ -229,6 +233,23 @@ func (s *s3) list(ctx context.Context, prefix string, recursive bool, visit func
 		}
 		return ctx.Err() // The library ends a cancelled listing as if it were complete.
 	})
+}
+
+// endpointIncludesBucket reports whether the endpoint is the bucket's own host name. The server then takes a listing for the download
+// of an object that is named like the bucket. The name alone proves nothing: the bucket minio may be at minio.example.com.
+func (s *s3) endpointIncludesBucket(ctx context.Context, c *minio.Core) bool {
+	if !s.hostBeginsWithBucket() {
+		return false
+	}
+	for object := range c.ListObjectsIter(ctx, s.bucket, minio.ListObjectsOptions{MaxKeys: 1, FetchOwner: new(false)}) {
+		return isNoSuchKey(object.Err)
+	}
+	return false
+}
+
+func (s *s3) hostBeginsWithBucket() bool {
+	endpoint, err := parseEndpoint(s.config.Endpoint)
+	return err == nil && strings.HasPrefix(strings.ToLower(endpoint.Hostname()), s.bucket+".")
 }
 
 // Close implements Bucket.

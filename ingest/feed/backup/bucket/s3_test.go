@@ -21,6 +21,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cluster/trust/trusttest"
 	"github.com/barograph-db/barograph/ingest/feed/backup/bucket"
 	"github.com/barograph-db/barograph/ingest/feed/backup/bucket/buckettest"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
@@ -125,6 +126,7 @@ func TestS3Errors(t *testing.T) {
 		{403, "RequestTimeTooSkewed", "", "the clocks of this machine and the S3 server differ", 1},
 		{400, "ExpiredToken", "", "the session token is invalid or has expired", 1},
 		{403, "AccessDenied", "", "check that the credentials have this permission", 1},
+		{403, "QuotaExceeded", "", "has used up a quota", 1},
 		{301, "PermanentRedirect", "", `the region "eu" or the endpoint is wrong`, 1},
 		{400, "AuthorizationHeaderMalformed", "<Region>us</Region>", `the bucket is in the region "us"`, 1},
 		{500, "InternalError", "<Message>a\nb" + strings.Repeat("c", 1000) + "</Message>", `has failed (status 500, "InternalError: a\nbc`, 5},
@@ -208,6 +210,35 @@ func TestS3PrivateCA(t *testing.T) {
 	require.ErrorContains(t, b.Put(t.Context(), "a", nil), "contains no PEM certificate")
 	require.NoError(t, os.WriteFile(c.CAFile, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw}), 0o600))
 	require.NoError(t, b.Put(t.Context(), "a", nil))
+
+	// The file is followed, except while it is invalid.
+	trusted, err := os.ReadFile(c.CAFile)
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(c.CAFile, nil, 0o600))
+	require.NoError(t, b.Put(t.Context(), "a", nil))
+	require.NoError(t, os.WriteFile(c.CAFile, trusttest.NewCA(t, "another").PEM, 0o600))
+	require.ErrorContains(t, b.Put(t.Context(), "a", nil), "unknown authority")
+	require.NoError(t, os.WriteFile(c.CAFile, trusted, 0o600))
+	require.NoError(t, b.Put(t.Context(), "a", nil))
+}
+
+// All connections of this test go to its own server.
+func TestS3BucketInTheEndpoint(t *testing.T) {
+	for isOwnHost, want := range map[bool]error{true: bucket.ErrBucketInEndpoint, false: nil} {
+		c, _ := fake(t, func(_ int, w http.ResponseWriter, r *http.Request) {
+			if isOwnHost || r.FormValue("prefix") != "" {
+				fail(w, http.StatusNotFound, "NoSuchKey", "")
+				return
+			}
+			_, _ = io.WriteString(w, "<ListBucketResult></ListBucketResult>")
+		})
+		server := strings.TrimPrefix(c.Endpoint, "http://")
+		c.Endpoint = "http://backups.s3.example.org"
+		b := hurried(t, c)
+		bucket.SetServer(b, server)
+		_, err := b.Dirs(t.Context(), "")
+		require.ErrorIs(t, err, want)
+	}
 }
 
 func TestS3RotatedKeys(t *testing.T) {

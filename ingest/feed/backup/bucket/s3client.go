@@ -1,10 +1,12 @@
 package bucket
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"net"
@@ -26,32 +28,51 @@ const (
 	maxFileBytes = 4 << 20
 )
 
-// client returns the library's client, which the first successful call creates.
+// client returns the library's client. It creates a new one whenever the CA file has changed. While that file is unreadable or
+// invalid, as during its replacement, an earlier client stays in use.
 func (s *s3) client() (*minio.Core, error) {
+	authorities, err := s.readAuthorities()
 	s.mu.Lock()
-	client := s.mu.client
-	s.mu.Unlock()
-	if client != nil {
-		return client, nil
+	defer s.mu.Unlock()
+	if s.mu.client != nil && (err != nil || bytes.Equal(authorities, s.mu.authorities)) {
+		return s.mu.client, nil
 	}
-	client, transport, err := s.newClient()
 	if err != nil {
 		return nil, err
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.mu.client == nil {
-		s.mu.client, s.mu.transport = client, transport
+
+	client, transport, err := s.newClient(authorities)
+	if err != nil {
+		return nil, err
 	}
-	return s.mu.client, nil
+	if s.mu.transport != nil {
+		s.mu.transport.CloseIdleConnections()
+	}
+	s.mu.client, s.mu.transport, s.mu.authorities = client, transport, authorities
+	return client, nil
 }
 
-func (s *s3) newClient() (*minio.Core, *http.Transport, error) {
+// readAuthorities returns the contents of the CA file, or nil if there is none.
+func (s *s3) readAuthorities() ([]byte, error) {
+	if s.config.CAFile == "" {
+		return nil, nil
+	}
+	text, err := textfile.Read(s.config.CAFile, maxFileBytes)
+	if err != nil {
+		return nil, fmt.Errorf("read the CA certificates: %w", err)
+	}
+	if block, _ := pem.Decode(text); block == nil {
+		return nil, fmt.Errorf("%s contains no PEM certificate", s.config.CAFile)
+	}
+	return text, nil
+}
+
+func (s *s3) newClient(authorities []byte) (*minio.Core, *http.Transport, error) {
 	endpoint, err := parseEndpoint(s.config.Endpoint)
 	if err != nil {
 		return nil, nil, err
 	}
-	transport, err := s.newTransport()
+	transport, err := s.newTransport(authorities)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -77,7 +98,7 @@ func (s *s3) newClient() (*minio.Core, *http.Transport, error) {
 	return client, transport, nil
 }
 
-func (s *s3) newTransport() (*http.Transport, error) {
+func (s *s3) newTransport(authorities []byte) (*http.Transport, error) {
 	t := &http.Transport{
 		Proxy: http.ProxyFromEnvironment,
 		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
@@ -93,18 +114,14 @@ func (s *s3) newTransport() (*http.Transport, error) {
 	if s.server != "" {
 		t.Proxy = nil
 	}
-	if s.config.CAFile == "" {
+	if authorities == nil {
 		return t, nil
-	}
-	pem, err := textfile.Read(s.config.CAFile, maxFileBytes)
-	if err != nil {
-		return nil, fmt.Errorf("read the CA certificates: %w", err)
 	}
 	roots, err := x509.SystemCertPool()
 	if err != nil {
 		roots = x509.NewCertPool()
 	}
-	if !roots.AppendCertsFromPEM(pem) {
+	if !roots.AppendCertsFromPEM(authorities) {
 		return nil, fmt.Errorf("%s contains no PEM certificate", s.config.CAFile)
 	}
 	t.TLSClientConfig = &tls.Config{RootCAs: roots}

@@ -8,9 +8,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/minio/minio-go/v7"
@@ -18,6 +20,9 @@ import (
 
 // maxMessageRunes bounds the part of a server's message that an error quotes.
 const maxMessageRunes = 200
+
+// ErrBucketInEndpoint explains why objects can be written and read, but not listed.
+var ErrBucketInEndpoint = errors.New("the endpoint seems to be the host name of the bucket itself: remove the bucket's name from the endpoint")
 
 var (
 	errForeignNotFound = errors.New("status 404 without an S3 error document: a proxy in front of the server may have no route to it, or the endpoint is wrong")
@@ -52,7 +57,8 @@ func (s *s3) temporary(err error) bool {
 	r, ok := errors.AsType[minio.ErrorResponse](err)
 	if !ok {
 		_, badCertificate := errors.AsType[*tls.CertificateVerificationError](err)
-		return !badCertificate && !notTLS(err) && !errors.Is(err, ErrTooLarge) && !errors.Is(err, errKeyFile) && !errors.Is(err, errEndlessListing)
+		is := func(target error) bool { return errors.Is(err, target) }
+		return !badCertificate && !notTLS(err) && !slices.ContainsFunc([]error{ErrTooLarge, errKeyFile, errEndlessListing, ErrBucketInEndpoint}, is)
 	}
 	switch r.Code {
 	case "RequestTimeout", "SlowDown", "BadDigest", "IncompleteBody", "OperationAborted":
@@ -62,6 +68,11 @@ func (s *s3) temporary(err error) bool {
 	}
 	return r.StatusCode >= 500 && r.StatusCode != http.StatusNotImplemented ||
 		r.StatusCode == http.StatusRequestTimeout || r.StatusCode == http.StatusTooManyRequests
+}
+
+func isNoSuchKey(err error) bool {
+	r, ok := errors.AsType[minio.ErrorResponse](err)
+	return ok && r.Code == minio.NoSuchKey
 }
 
 func notTLS(err error) bool {
@@ -87,7 +98,11 @@ func (s *s3) explain(err error) error {
 	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
 		return fmt.Errorf("%w; if the server has a private CA, set ca_file or AWS_CA_BUNDLE", err)
 	}
+	_, wrongName := errors.AsType[x509.HostnameError](err)
+	_, unknownHost := errors.AsType[*net.DNSError](err)
 	switch {
+	case (wrongName || unknownHost) && s.hostBeginsWithBucket(): // With the DNS lookup, the host name has the bucket twice.
+		return fmt.Errorf("%w; %w", err, ErrBucketInEndpoint)
 	case notTLS(err):
 		return fmt.Errorf("%w; if the server does not use TLS, begin the endpoint with http://", err)
 	case errors.Is(err, os.ErrDeadlineExceeded):
@@ -118,6 +133,8 @@ func (s *s3) cause(r minio.ErrorResponse) string {
 			return fmt.Sprintf("the bucket is in the region %.64q: correct the region, and the endpoint if it names one", r.Region)
 		}
 		return fmt.Sprintf("the region %q or the endpoint is wrong for this bucket", cmp.Or(s.config.Region, s.config.endpointRegion(), "us-east-1"))
+	case strings.Contains(r.Code, "QuotaExceeded"), r.Code == "XMinioStorageFull", says("quota") && r.StatusCode != http.StatusTooManyRequests:
+		return "the bucket or its owner has used up a quota, or the server is full: raise the quota, or free some space"
 	case r.StatusCode == http.StatusForbidden && !s.config.hasKeys() && !s.config.IAMRole:
 		return "access is denied, and no credentials are set: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or the equivalent configuration keys"
 	case r.StatusCode == http.StatusForbidden:
