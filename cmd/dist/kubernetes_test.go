@@ -21,9 +21,11 @@ func TestChart(t *testing.T) {
 		command(t, filepath.Join(k.bin, "helm"), "lint", "--strict", "chart", values)
 		k.apply(command(t, filepath.Join(k.bin, "helm"), "template", release, "chart", values, "--no-hooks"), "--warnings-as-errors")
 	}
-	for _, wrong := range []string{"replicas=1", "replica=3", "clusterTLS.secretName=a", "image.repository="} {
+	for _, wrong := range []string{"replicas=1", "replica=3", "clusterTLS.secretName=a", "clusterTLS.serverName=a", "image.repository="} {
 		require.Error(t, k.program("helm", "template", "chart", "--set=image.repository=a", "--set="+wrong).Run(), wrong)
 	}
+
+	require.Contains(t, k.kubectl("get", "statefulset", "full-barograph", "--output=json"), "--cluster.tls-server-name=nodes.example.org")
 
 	// The pods may do what discovery needs, and no more.
 	can := func(verb, resource string) bool {

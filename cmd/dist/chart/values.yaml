@@ -101,6 +101,8 @@ clusterTLS:
   secretName: ""
   # A Secret whose entry "keys" has the gossip keys.
   gossipSecretName: ""
+  # A DNS name that a certificate must have to count as a node's. Set it if the issuer also signs for other workloads.
+  serverName: ""
 
 ingress:
   # The host name. Without it, there is no ingress.
@@ -126,7 +128,7 @@ podSecurityContext: {}
 # Replaces the container's whole security context. Default: a read-only root, no capabilities and no privilege escalation.
 securityContext: {}
 
-# Set this to HTTPS if a --web.config.file in extraArgs enables TLS.
+# Set this to HTTPS if a --web.config.file in extraArgs enables TLS. Probes have no client certificate, so do not require one.
 probeScheme: HTTP
 
 service:

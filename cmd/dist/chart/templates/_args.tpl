@@ -17,6 +17,9 @@
 - --cluster.tls-key-file=/etc/barograph-tls/tls.key
 - --cluster.tls-ca-file=/etc/barograph-tls/ca.crt
 - --cluster.gossip-key-file=/etc/barograph-tls/keys
+{{- with .Values.clusterTLS.serverName }}
+- {{ printf "--cluster.tls-server-name=%s" . | quote }}
+{{- end }}
 {{- end }}
 {{- if or (.Values.alertmanager).config (.Values.alertmanager).secretName }}
 - --alertmanager.config.file=/etc/barograph-alertmanager/alertmanager.yml

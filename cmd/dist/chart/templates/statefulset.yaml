@@ -1,6 +1,9 @@
 {{- if ne (empty .Values.clusterTLS.secretName) (empty .Values.clusterTLS.gossipSecretName) }}
 {{- fail "set both clusterTLS.secretName and clusterTLS.gossipSecretName, or neither" }}
 {{- end }}
+{{- if and .Values.clusterTLS.serverName (empty .Values.clusterTLS.secretName) }}
+{{- fail "clusterTLS.serverName requires clusterTLS.secretName" }}
+{{- end }}
 {{- /* The chart of 0.4.0 had no such check, so an upgrade only gets a warning in the notes. */}}
 {{- if and (include "barograph.lacksZoneLabel" .) (not .Release.IsUpgrade) }}
 {{- fail "zones.enabled needs Kubernetes 1.35, which gives pods the label topology.kubernetes.io/zone; if yours get it in another way, set zones.skipVersionCheck" }}
