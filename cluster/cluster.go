@@ -53,6 +53,7 @@ type Cluster struct {
 	isolated   atomic.Pointer[time.Time]  // from when Isolated is true, unless there is a leader before
 	recovers   atomic.Bool                // the Raft group will be replaced at the next start
 	health     atomic.Pointer[NodeHealth] // last published
+	distrusted atomic.Pointer[[]Distrust]
 	// isNew is set if the data directory had no placement at the start, and awaitsVoters while Wait then waits for the voters.
 	isNew           bool
 	awaitsVoters    atomic.Bool
@@ -348,12 +349,13 @@ func (c *Cluster) Run(ctx context.Context) error {
 	looks := c.start(ctx, cancel, c.runReconciler)
 	saver := c.start(ctx, cancel, c.saveAddresses)
 	prober := c.start(ctx, cancel, c.links.Run)
+	trustChecker := c.start(ctx, cancel, c.checkTrust)
 
 	<-ctx.Done()
 	cause := context.Cause(ctx)
 	leaving, done := context.WithTimeout(context.WithoutCancel(ctx), leaveTimeout)
 	defer done()
-	err := errors.Join(looks.end(), prober.end())
+	err := errors.Join(looks.end(), prober.end(), trustChecker.end())
 	if errors.Is(cause, context.Canceled) {
 		if leave := c.pool.Leave(leaving); leave != nil {
 			c.opts.Logger.Warn("Could not announce shutdown to the cluster", "err", leave)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"net"
+	"strings"
 	"sync"
 	"time"
 
@@ -180,6 +181,16 @@ func (p *pool) tried(to Peer, err *Error) {
 	p.t.noteFailed(to.ID)
 	peer.failures++
 	peer.until, peer.last = time.Now().Add(dialBackoff(p.t.opts.MaxBackoff).Delay(peer.failures)), err
+}
+
+// LastDialError returns why the last dial of a peer failed, or "" if it succeeded.
+func (t *Transport) LastDialError(id placement.NodeID) string {
+	t.pool.mu.Lock()
+	defer t.pool.mu.Unlock()
+	if peer := t.pool.mu.peers[id]; peer != nil && peer.last != nil {
+		return strings.TrimPrefix(peer.last.Text, fmt.Sprintf("node %s: ", Peer{ID: id, Addr: peer.addr}))
+	}
+	return ""
 }
 
 // dialBackoff returns the policy for the delay after failed dials.

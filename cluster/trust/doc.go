@@ -16,6 +16,9 @@
 // that signs other certificates too can be used. The nodes of a cluster trust each other: in the handshake of package
 // rpc, each tells which node it is.
 //
+// A certificate is due for renewal two weeks before its end, or in the last fifth of its lifetime if that is shorter. The same
+// holds for every issuer in its longest-lived Chain. The certificates of the HTTP ports and of a node's clients follow this rule too.
+//
 // # Gossip keys
 //
 // The file has one key per line: 16, 24 or 32 bytes in base64. Empty lines, and lines that begin with #, are ignored.

@@ -1,6 +1,7 @@
 package trust
 
 import (
+	"bytes"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
@@ -20,7 +21,9 @@ type material struct {
 	cert *tls.Certificate // nil without TLS
 	pool *x509.CertPool
 	cas  []*x509.Certificate
-	keys [][]byte
+	// chain is the longest-lived one by which cert is trusted.
+	chain Chain
+	keys  [][]byte
 }
 
 // load reads the files, and checks that they match and are valid now. If the certificates or the gossip keys are invalid, it
@@ -47,7 +50,8 @@ func loadTLS(o *Options, now time.Time) (material, error) {
 	if err := m.loadCertificates(o); err != nil {
 		return m, err
 	}
-	return m, m.check(o, now)
+	err := m.check(o, now)
+	return m, err
 }
 
 func loadGossipKeys(o *Options) ([][]byte, error) {
@@ -66,7 +70,7 @@ func loadGossipKeys(o *Options) ([][]byte, error) {
 }
 
 func (m *material) sameCertificates(other *material) bool {
-	return m.cert.Leaf.Equal(other.cert.Leaf) && slices.EqualFunc(m.cas, other.cas, (*x509.Certificate).Equal)
+	return slices.EqualFunc(m.cert.Certificate, other.cert.Certificate, bytes.Equal) && slices.EqualFunc(m.cas, other.cas, (*x509.Certificate).Equal)
 }
 
 func read(what, path string) ([]byte, error) {
@@ -116,7 +120,7 @@ func (m *material) loadCertificates(o *Options) error {
 	return nil
 }
 
-// check checks this node's certificate as the other nodes will.
+// check checks this node's certificate as the other nodes will, and sets its chain.
 func (m *material) check(o *Options, now time.Time) error {
 	chain := []*x509.Certificate{m.cert.Leaf}
 	for _, der := range m.cert.Certificate[1:] {
@@ -127,9 +131,11 @@ func (m *material) check(o *Options, now time.Time) error {
 		chain = append(chain, c)
 	}
 	for _, usage := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
-		if err := m.verify(chain, o.ServerName, usage, now); err != nil {
+		verified, err := m.verify(chain, o.ServerName, usage, now)
+		if err != nil {
 			return fmt.Errorf("certificate %s: %w", o.CertFile, err)
 		}
+		m.chain = verified
 	}
 	return nil
 }
@@ -138,19 +144,19 @@ var usageNames = map[x509.ExtKeyUsage]string{
 	x509.ExtKeyUsageServerAuth: "server", x509.ExtKeyUsageClientAuth: "client",
 }
 
-// verify explains why a certificate is not trusted.
-func (m *material) verify(chain []*x509.Certificate, name string, usage x509.ExtKeyUsage, now time.Time) error {
+// verify returns the longest-lived chain by which a certificate is trusted, or explains why there is none.
+func (m *material) verify(chain []*x509.Certificate, name string, usage x509.ExtKeyUsage, now time.Time) (Chain, error) {
 	if len(chain) == 0 {
-		return errors.New("there is no certificate")
+		return nil, errors.New("there is no certificate")
 	}
 	leaf, between := chain[0], x509.NewCertPool()
 	for _, c := range chain[1:] {
 		between.AddCert(c)
 	}
 	if err := inTime(chain, now); err != nil {
-		return err
+		return nil, err
 	}
-	_, err := leaf.Verify(x509.VerifyOptions{
+	verified, err := leaf.Verify(x509.VerifyOptions{
 		Roots: m.pool, Intermediates: between, CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{usage},
 	})
 	var unknown x509.UnknownAuthorityError
@@ -158,18 +164,18 @@ func (m *material) verify(chain []*x509.Certificate, name string, usage x509.Ext
 	switch {
 	case err == nil:
 	case errors.As(err, &unknown):
-		return fmt.Errorf("%s was signed by %q, not by this cluster's CA", describe(leaf), leaf.Issuer)
+		return nil, fmt.Errorf("%s was signed by %q, not by this cluster's CA", describe(leaf), leaf.Issuer)
 	case errors.As(err, &invalid) && invalid.Reason == x509.IncompatibleUsage:
-		return fmt.Errorf("%s may not be used by a %s: nodes are both server and client", describe(leaf), usageNames[usage])
+		return nil, fmt.Errorf("%s may not be used by a %s: nodes are both server and client", describe(leaf), usageNames[usage])
 	default:
-		return fmt.Errorf("%s: %w", describe(leaf), err)
+		return nil, fmt.Errorf("%s: %w", describe(leaf), err)
 	}
 	if name != "" {
 		if err := leaf.VerifyHostname(name); err != nil {
-			return fmt.Errorf("%s was not issued for %q, the server name of this cluster", describe(leaf), name)
+			return nil, fmt.Errorf("%s was not issued for %q, the server name of this cluster", describe(leaf), name)
 		}
 	}
-	return nil
+	return LongestLived(verified), nil
 }
 
 // inTime returns an error that names the certificate that is not valid yet, or has expired.
@@ -191,12 +197,8 @@ func describe(c *x509.Certificate) string {
 	return fmt.Sprintf("the certificate of %q (number %x)", c.Subject, c.SerialNumber)
 }
 
-// ends returns when this node's certificate expires, and when the last one of the authority does.
+// ends returns when this node's certificate expires, and when the first of its issuers does.
 func (m *material) ends() (own, authority time.Time) {
-	for _, c := range m.cas {
-		if c.NotAfter.After(authority) {
-			authority = c.NotAfter
-		}
-	}
-	return m.cert.Leaf.NotAfter, authority
+	issuers := m.chain[min(1, len(m.chain)-1):] // A self-signed certificate is its own issuer.
+	return m.cert.Leaf.NotAfter, issuers.End()
 }

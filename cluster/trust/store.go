@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,6 +15,7 @@ type Store struct {
 	opts    Options
 	metrics *metrics
 	now     atomic.Pointer[material]
+	changes atomic.Uint64 // see Changes
 	reload  sync.Mutex    // one at a time
 	renewed chan struct{} // tells Run that the material has changed
 }
@@ -45,6 +47,7 @@ func (s *Store) Reload() error {
 
 	// A failed reload is retried all the time, which must not repeat the daily warning.
 	if s.TLS() && !m.sameCertificates(previous) {
+		s.changes.Add(1)
 		select {
 		case s.renewed <- struct{}{}:
 		default:
@@ -61,6 +64,12 @@ func (s *Store) put(m *material) {
 // TLS reports whether connections use TLS.
 func (s *Store) TLS() bool { return s.opts.tls() }
 
+// Chain returns this node's certificate and those that it depends on. It is nil without TLS.
+func (s *Store) Chain() Chain { return s.now.Load().chain }
+
+// Changes returns how often a reload has changed the certificate or the CAs.
+func (s *Store) Changes() uint64 { return s.changes.Load() }
+
 // GossipKeys returns the gossip keys, of which the first encrypts. Without any, gossip is not encrypted. The caller
 // must not change them.
 func (s *Store) GossipKeys() [][]byte { return s.now.Load().keys }
@@ -72,7 +81,8 @@ func (s *Store) ServerTLS() *tls.Config {
 	// crypto/tls verifies the client's certificate, and tells the client exactly what is wrong.
 	c.ClientAuth, c.ClientCAs = tls.RequireAndVerifyClientCert, m.pool
 	c.VerifyConnection = func(cs tls.ConnectionState) error {
-		return m.verify(cs.PeerCertificates, s.opts.ServerName, x509.ExtKeyUsageClientAuth, s.opts.Clock.Now())
+		_, err := m.verify(cs.PeerCertificates, s.opts.ServerName, x509.ExtKeyUsageClientAuth, s.opts.Clock.Now())
+		return err
 	}
 	return c
 }
@@ -85,7 +95,8 @@ func (s *Store) ClientTLS() *tls.Config {
 	// VerifyConnection below checks everything except the address.
 	c.InsecureSkipVerify = true
 	c.VerifyConnection = func(cs tls.ConnectionState) error {
-		return m.verify(cs.PeerCertificates, s.opts.ServerName, x509.ExtKeyUsageServerAuth, s.opts.Clock.Now())
+		_, err := m.verify(cs.PeerCertificates, s.opts.ServerName, x509.ExtKeyUsageServerAuth, s.opts.Clock.Now())
+		return err
 	}
 	return c
 }
@@ -99,11 +110,8 @@ func (s *Store) config(m *material) *tls.Config {
 	}
 }
 
-// warnBefore is how long before a certificate expires the log warns of it, once a day.
-const (
-	warnBefore = 14 * 24 * time.Hour
-	warnEvery  = 24 * time.Hour
-)
+// warnInterval is how often the log repeats a warning about a certificate.
+const warnInterval = 24 * time.Hour
 
 // Run logs a warning about certificates that expire soon or have expired, until ctx is done.
 func (s *Store) Run(ctx context.Context) {
@@ -125,22 +133,24 @@ func (s *Store) Run(ctx context.Context) {
 
 // warn logs the warnings that are due, and returns when to check again.
 func (s *Store) warn(now time.Time) time.Duration {
-	own, authority := s.now.Load().ends()
-	next := warnEvery
-	for _, c := range []struct {
-		path string
-		end  time.Time
-	}{{s.opts.CertFile, own}, {s.opts.CAFile, authority}} {
-		left := c.end.Sub(now)
+	m := s.now.Load()
+	next := warnInterval
+	for _, c := range m.chain {
+		path := s.opts.CertFile
+		if slices.ContainsFunc(m.cas, c.Equal) {
+			path = s.opts.CAFile
+		}
+
+		left, untilDue := c.NotAfter.Sub(now), renewalTime(c).Sub(now)
 		switch {
 		case left < 0:
 			s.opts.Logger.Error("A certificate has expired, and new connections between nodes fail. Replace the file and reload",
-				"file", c.path, "expired", c.end.UTC())
-		case left < warnBefore:
-			s.opts.Logger.Warn("A certificate expires soon. Replace the file and reload", "file", c.path, "expires", c.end.UTC())
+				"file", path, "subject", c.Subject, "expired", c.NotAfter.UTC())
+		case untilDue < 0:
+			s.opts.Logger.Warn("A certificate expires soon. Replace the file and reload", "file", path, "subject", c.Subject, "expires", c.NotAfter.UTC())
 			next = min(next, left+time.Second)
 		default:
-			next = min(next, left-warnBefore+time.Second)
+			next = min(next, untilDue+time.Second)
 		}
 	}
 	return next

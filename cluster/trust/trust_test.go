@@ -172,9 +172,9 @@ func TestExpiryIsTold(t *testing.T) {
 			synctest.Wait()
 			return said.take()
 		}
-		require.Empty(t, sleep(15))
-		soon := sleep(14)
-		require.Equal(t, 13, strings.Count(soon, "expires soon"), soon)
+		require.Empty(t, sleep(23), "more than a fifth of its 30 days is left")
+		soon := sleep(6)
+		require.Equal(t, 6, strings.Count(soon, "expires soon"), soon)
 		require.Contains(t, soon, filepath.Base(f.Cert))
 		require.NotContains(t, soon, "has expired")
 		require.Contains(t, sleep(2), "A certificate has expired")

@@ -23,7 +23,7 @@ func checkConfigCommand(app *kingpin.Application) command {
 	c.selectors.register(clause)
 	clause.GetFlag("url").Help("Also preview the retention and its rules on this node's cluster, and list the selectors of rules that match no series there.")
 	clause.Flag("storage.retention", "The flag with which the nodes are started, which limits barograph.retention.rules.").PlaceHolder("TIME").SetValue(&c.flags.Storage.Retention)
-	c.web = clause.Flag("web.config.file", "Also validate this web configuration file, and check that it can be combined with the others.").PlaceHolder("FILE").String()
+	c.web = clause.Flag("web.config.file", "Also validate this web configuration file and its certificates, and check that it can be combined with the others.").PlaceHolder("FILE").String()
 	c.own = clause.Flag("config.barograph-file", "Take the barograph section from this file.").PlaceHolder("FILE").String()
 	files := clause.Arg("file", "Configuration files to check. Use - for standard input.").Required().Strings()
 	return command{clause: clause, run: func(s streams) error { return c.files(s, *files) }}

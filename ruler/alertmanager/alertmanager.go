@@ -2,6 +2,7 @@ package alertmanager
 
 import (
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -191,6 +192,21 @@ func (a *Alertmanager) Watched() []string {
 		return append([]string{a.opts.File}, c.file.Templates...)
 	}
 	return []string{a.opts.File}
+}
+
+// ClientCertificates returns the files of the certificates that the receivers' HTTP clients present.
+func (a *Alertmanager) ClientCertificates() (files []string) {
+	c := a.setup.Load().config
+	if c == nil {
+		return nil
+	}
+	for _, client := range httpClients(c.file) {
+		if client != nil && client.TLSConfig.CertFile != "" {
+			files = append(files, client.TLSConfig.CertFile)
+		}
+	}
+	slices.Sort(files)
+	return slices.Compact(files)
 }
 
 // Status has what may be wrong with this node's Alertmanager.

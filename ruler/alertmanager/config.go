@@ -217,17 +217,25 @@ func setDirectory(c *config.Config, dir string) {
 	for i, path := range c.Templates {
 		c.Templates[i] = commonconfig.JoinDir(dir, path)
 	}
-	c.Global.HTTPConfig.SetDirectory(dir)
+	for _, client := range httpClients(c) {
+		client.SetDirectory(dir)
+	}
+}
+
+// httpClients returns the global http_config and those of the receivers. Some may be nil, or occur several times.
+func httpClients(c *config.Config) []*commonconfig.HTTPClientConfig {
+	clients := []*commonconfig.HTTPClientConfig{c.Global.HTTPConfig}
 	for _, r := range c.Receivers {
 		for _, list := range reflect.ValueOf(r).Fields() {
 			for i := 0; list.Kind() == reflect.Slice && i < list.Len(); i++ {
 				if field := list.Index(i).Elem().FieldByName("HTTPConfig"); field.IsValid() {
 					client, _ := reflect.TypeAssert[*commonconfig.HTTPClientConfig](field)
-					client.SetDirectory(dir)
+					clients = append(clients, client)
 				}
 			}
 		}
 	}
+	return clients
 }
 
 func (c *Config) parseTemplates(opts *Options) (err error) {

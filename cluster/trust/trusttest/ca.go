@@ -29,16 +29,30 @@ type CA struct {
 // NewCA creates a new authority.
 func NewCA(t testing.TB, name string) *CA {
 	t.Helper()
+	return newCA(t, name, nil, 100*24*time.Hour)
+}
+
+// Intermediate creates an authority that ca has signed. It was issued a day ago, and is valid for so much longer.
+func (ca *CA) Intermediate(name string, remaining time.Duration) *CA {
+	ca.t.Helper()
+	return newCA(ca.t, name, ca, remaining)
+}
+
+func newCA(t testing.TB, name string, issuer *CA, remaining time.Duration) *CA {
+	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	require.NoError(t, err)
 	now := time.Now()
 	ca := &CA{t: t, key: key}
 	ca.cert = &x509.Certificate{
 		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: name},
-		NotBefore: now.Add(-24 * time.Hour), NotAfter: now.Add(100 * 24 * time.Hour),
+		NotBefore: now.Add(-24 * time.Hour), NotAfter: now.Add(remaining),
 		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
 	}
-	der, err := x509.CreateCertificate(rand.Reader, ca.cert, ca.cert, &key.PublicKey, key)
+	if issuer == nil {
+		issuer = ca
+	}
+	der, err := x509.CreateCertificate(rand.Reader, ca.cert, issuer.cert, &key.PublicKey, issuer.key)
 	require.NoError(t, err)
 	ca.cert, err = x509.ParseCertificate(der)
 	require.NoError(t, err)

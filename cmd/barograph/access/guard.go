@@ -21,6 +21,9 @@ type Options struct {
 	Identified func(context.Context, *scope.User)
 	// Describe returns what a reader with a scope, which may be nil, learns about the installation. It may be nil.
 	Describe func(*scope.Scope) Installation
+	// LacksCertificate reports whether a request has no client certificate, although the web configuration allows only certain ones.
+	// Such a request needs the credentials of a user, unless it is a health check. It may be nil.
+	LacksCertificate func(*http.Request) bool
 	// Logger and Registerer may be nil.
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
@@ -39,6 +42,9 @@ type Guard struct {
 func NewGuard(users *Users, opts Options) *Guard {
 	if opts.Identified == nil {
 		opts.Identified = func(context.Context, *scope.User) {}
+	}
+	if opts.LacksCertificate == nil {
+		opts.LacksCertificate = func(*http.Request) bool { return false }
 	}
 	m := newMetrics(opts.Registerer)
 	g := &Guard{opts: opts, passwords: newPasswords(m), metrics: m}
@@ -68,12 +74,16 @@ func (g *Guard) Set(users *Users) {
 // Protect returns a handler that passes on only those requests whose users may call the route, with the user in their context.
 func (g *Guard) Protect(port Port, pattern string, next http.Handler) http.Handler {
 	route, listed := Lookup(port, pattern)
-	if listed && route.Roles == Public {
+	if listed && route.servesAnyClient() {
 		return next
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		users := g.users.Load()
-		if users == nil {
+		if refused := g.checkCertificate(users, r); refused != nil {
+			g.refuse(w, r, route.format, refused)
+			return
+		}
+		if users == nil || listed && route.Roles == Public {
 			next.ServeHTTP(w, r)
 			return
 		}
@@ -88,6 +98,23 @@ func (g *Guard) Protect(port Port, pattern string, next http.Handler) http.Handl
 		}
 		next.ServeHTTP(w, r.WithContext(scope.WithUser(context.WithValue(r.Context(), rolesKey{}, a.roles), user)))
 	})
+}
+
+// checkCertificate refuses a request that has neither a client certificate that it needs, nor the credentials of a user.
+func (g *Guard) checkCertificate(users *Users, r *http.Request) *refusal {
+	if !g.opts.LacksCertificate(r) {
+		return nil
+	}
+	if users != nil && len(r.Header["Authorization"]) > 0 {
+		_, refused := g.authenticate(users, r)
+		return refused
+	}
+	if users != nil && r.Method == http.MethodGet { // A browser then asks for a password.
+		return refuse(noCredentials, "a client certificate or other credentials are required")
+	}
+
+	// A sender may have left out its certificate because its CA was withdrawn. After a 401, it would drop its samples.
+	return refuse(noCertificate, "a client certificate with a name in client_allowed_sans is required")
 }
 
 func (g *Guard) authorize(users *Users, route *Route, r *http.Request) (*account, *scope.User, *refusal) {
@@ -123,6 +150,9 @@ func (g *Guard) refuse(w http.ResponseWriter, r *http.Request, format format, f 
 // MayReadStatus reports whether the caller of a public route may see details about the node and its cluster.
 func (g *Guard) MayReadStatus(r *http.Request) bool {
 	users := g.users.Load()
+	if g.checkCertificate(users, r) != nil {
+		return false
+	}
 	if users == nil {
 		return true
 	}

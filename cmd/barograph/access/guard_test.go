@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 
@@ -289,4 +290,32 @@ func BenchmarkProtect(b *testing.B) {
 			}
 		})
 	}
+}
+
+// The web configuration allows only certain certificates, but the handshake also admits clients without one.
+func TestClientWithoutARequiredCertificate(t *testing.T) {
+	opts := Options{ScopesSupported: func() bool { return true }, LacksCertificate: func(*http.Request) bool { return true }}
+	open := NewGuard(nil, opts)
+	guarded := NewGuard(mustLoad(t, "anonymous: {roles: [read, write]}\n"+listOf(user("a", "roles: [read]"))), opts)
+
+	for _, g := range []*Guard{open, guarded} {
+		for _, route := range Routes() {
+			r := request()
+			r.Method, _, _ = strings.Cut(route.Pattern, " ")
+			want := http.StatusServiceUnavailable // After 401 or 403, a sender would drop its samples.
+			switch {
+			case r.Method == http.MethodOptions || slices.Contains(healthChecks, route.Pattern):
+				want = http.StatusOK
+			case r.Method == http.MethodGet && g == guarded:
+				want = http.StatusUnauthorized
+			}
+			require.Equal(t, want, call(g, route.Port, route.Pattern, r).Code, route.Pattern)
+		}
+		require.False(t, g.MayReadStatus(request()))
+	}
+
+	require.Equal(t, "503", outcome(open, as("a")))
+	require.Equal(t, "a{}", outcome(guarded, as("a")))
+	require.Equal(t, "401", outcome(guarded, as("b")))
+	require.Equal(t, http.StatusOK, call(guarded, MainPort, "GET /login", as("a")).Code)
 }

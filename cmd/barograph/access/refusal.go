@@ -24,6 +24,7 @@ const (
 	busy
 	notUpgraded
 	providerUnavailable
+	noCertificate
 )
 
 // reasons has the label of each reason in the metrics, and its HTTP status.
@@ -41,6 +42,7 @@ var reasons = [...]struct {
 	busy:                {"busy", http.StatusServiceUnavailable}, // Prometheus does not retry a 429 by default.
 	notUpgraded:         {"not_upgraded", http.StatusServiceUnavailable},
 	providerUnavailable: {"provider_unavailable", http.StatusServiceUnavailable},
+	noCertificate:       {"no_certificate", http.StatusServiceUnavailable},
 }
 
 // errorKinds has the errorType of the JSON API and the gRPC code of OTLP for each status.

@@ -57,6 +57,15 @@ type Route struct {
 	format format
 }
 
+// healthChecks are the routes for probes and load balancers.
+var healthChecks = []string{"GET /-/healthy", "GET /-/ready", "GET /-/primary", "GET /health", "GET /ready"}
+
+// servesAnyClient reports whether a route needs not even a client certificate. A browser sends none with OPTIONS, and the responses
+// to that and of the Fallback reveal nothing.
+func (r *Route) servesAnyClient() bool {
+	return slices.Contains(healthChecks, r.Pattern) || r.Pattern == Fallback || strings.HasPrefix(r.Pattern, http.MethodOptions+" ")
+}
+
 type flags uint8
 
 const (

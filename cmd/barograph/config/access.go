@@ -8,6 +8,7 @@ import (
 	"go.yaml.in/yaml/v2"
 
 	"github.com/barograph-db/barograph/cmd/barograph/access"
+	"github.com/barograph-db/barograph/cmd/barograph/webconfig"
 )
 
 // Users returns the users of barograph.access, or nil if the file does not have that section or disables it.
@@ -53,7 +54,7 @@ func (w *WebFlags) HasUsers() bool {
 
 // CheckWebConfig returns an error if the web configuration file at path is invalid, or conflicts with f. The path may be empty.
 func (f *File) CheckWebConfig(path string) error {
-	if err := checkWebConfig(path); err != nil {
+	if err := webconfig.Check(path); err != nil {
 		return err
 	}
 	return f.checkWebUsers(&WebFlags{ConfigFile: path})

@@ -1,13 +1,12 @@
 package config
 
 import (
-	"fmt"
 	"os"
 
 	"github.com/prometheus/exporter-toolkit/web"
 	"go.yaml.in/yaml/v2"
-	"golang.org/x/crypto/bcrypt"
 
+	"github.com/barograph-db/barograph/cmd/barograph/webconfig"
 	"github.com/barograph-db/barograph/storage/yamlfile"
 )
 
@@ -18,33 +17,9 @@ func checkWebConfig(path string) error {
 	}
 	data, err := os.ReadFile(path) // Like exporter-toolkit, do not decompress the file.
 	if err == nil {
-		err = checkWebText(data)
+		err = webconfig.CheckSyntax(data)
 	}
 	return yamlfile.In("--web.config.file="+path, err)
-}
-
-func checkWebText(data []byte) error {
-	text, err := yamlfile.Parse(data)
-	if err != nil {
-		return err
-	}
-	doc, err := text.Single()
-	if err != nil || doc == nil {
-		return err
-	}
-	c := &web.Config{}
-	if err := text.Decode(doc, c); err != nil {
-		return err
-	}
-	for user, hash := range c.Users {
-		if _, err := bcrypt.Cost([]byte(hash)); err != nil {
-			return &yamlfile.Error{
-				Line: yamlfile.Find(doc, "basic_auth_users", user).Line,
-				Text: fmt.Sprintf("the password of user %q is not a bcrypt hash (`htpasswd -nB %s` makes one)", user, user),
-			}
-		}
-	}
-	return nil
 }
 
 // ServesTLS reports whether the web configuration file turns TLS on. That is decided when the server starts: a later change of the

@@ -23,13 +23,14 @@ func (n *Node) usersPath() string { return n.cfg.disk.PathJoin(n.cfg.Storage.Pat
 // openAccess creates the guard of all routes, and has reloads renew its users.
 func (n *Node) openAccess(file *config.File) {
 	n.guard = access.NewGuard(file.Users(), access.Options{
-		ScopesSupported: n.scopesSupported, Identified: audit.Identify, Describe: n.installation, Logger: n.logger, Registerer: n.registry,
+		ScopesSupported: n.scopesSupported, Identified: audit.Identify, Describe: n.installation, LacksCertificate: n.web.LacksCertificate,
+		Logger: n.logger, Registerer: n.registry,
 	})
 	_, err := n.cfg.disk.Stat(n.usersPath())
 	n.hadUsers = err == nil // If the directory can't be read, the storage will not open.
 	n.locked = n.hadUsers && file.Empty()
 	n.onReload = append(n.onReload, func(f *config.File) {
-		n.guard.Set(f.Users())
+		n.setUsers(f.Users())
 		n.scopes.Set(f.Barograph.Access)
 		for _, name := range f.Barograph.Access.Restored() {
 			n.logger.Warn("The scope of a user is missing or cut off; keeping the recorded one", "user", name)
@@ -48,6 +49,16 @@ func (n *Node) openAccess(file *config.File) {
 		}
 		n.monitor.SetUsersLost(n.hadUsers && f.LacksAccess())
 	})
+}
+
+// setUsers puts the users of barograph.access in force. If they replace those of the web configuration, or the other way round,
+// the node is never open in between.
+func (n *Node) setUsers(users *access.Users) {
+	if users == nil {
+		n.web.SetGuarded(false)
+	}
+	n.guard.Set(users)
+	n.web.SetGuarded(users != nil)
 }
 
 // recordUsers keeps usersFile up to date, now that the data directory belongs to this process.

@@ -20,7 +20,7 @@ type logs struct {
 // newLogs returns the audit log and the query log. Each configuration that is applied later reopens the query log.
 func (n *Node) newLogs() logs {
 	l := logs{
-		audit:    audit.New(audit.Options{Logger: n.logger, Registerer: n.registry, BasicAuthVerified: n.cfg.Web.HasUsers}),
+		audit:    audit.New(audit.Options{Logger: n.logger, Registerer: n.registry, BasicAuthVerified: n.web.HasUsers}),
 		queryLog: querylog.New(n.registry),
 	}
 	n.onReload = append(n.onReload, func(f *config.File) {
@@ -37,7 +37,7 @@ func (n *Node) newLogs() logs {
 func (l *logs) logQuery(ctx context.Context, q querier.Finished) {
 	l.queryLog.Add(ctx, querylog.Query{
 		Text: q.Query, Start: q.Start, End: q.End, Step: q.Step, Stats: q.Stats, Err: q.Err, Client: q.Client, Method: q.Method, Path: q.Path,
-		Person: q.Person, Dashboard: q.Dashboard, Panel: q.Panel,
+		Person: q.Person, Dashboard: q.Dashboard, Panel: q.Panel, GrafanaRule: q.GrafanaRule,
 		Took: q.Took, Evaluated: q.Cost.Evaluated, Samples: q.Cost.Samples, PeakBytes: q.Cost.PeakBytes,
 	})
 }

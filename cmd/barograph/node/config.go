@@ -12,6 +12,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/move"
 	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
+	"github.com/barograph-db/barograph/cmd/barograph/webconfig"
 	"github.com/barograph-db/barograph/ingest/gather"
 	"github.com/barograph-db/barograph/storage"
 )
@@ -29,8 +30,9 @@ type Config struct {
 	// ContainerLimit returns the current limit on the memory of the process, or 0 if there is none; may be nil.
 	ContainerLimit func() int64
 
-	// inherited is the configuration that was in force before ErrRestart, or nil.
-	inherited *config.File
+	// inherited and inheritedWeb are the configurations that were in force before ErrRestart, or nil.
+	inherited    *config.File
+	inheritedWeb *webconfig.Store
 
 	// The remaining fields are set only by tests and simulations.
 	disk    vfs.FS

@@ -3,7 +3,6 @@ package node
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"log/slog"
 	"net"
 	"net/http"
@@ -14,7 +13,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/common/version"
-	"github.com/prometheus/exporter-toolkit/web"
 
 	"github.com/barograph-db/barograph/cluster/discover"
 	"github.com/barograph-db/barograph/cluster/protocol"
@@ -28,6 +26,7 @@ import (
 	"github.com/barograph-db/barograph/cmd/barograph/problems"
 	"github.com/barograph-db/barograph/cmd/barograph/retention/general"
 	"github.com/barograph-db/barograph/cmd/barograph/server"
+	"github.com/barograph-db/barograph/cmd/barograph/webconfig"
 	"github.com/barograph-db/barograph/ingest/admission"
 	"github.com/barograph-db/barograph/ingest/dedup"
 	"github.com/barograph-db/barograph/ingest/feed/standby"
@@ -62,6 +61,7 @@ type Node struct {
 	limits        *limit.Limiter
 	admission     *admission.Gate
 	trust         *trust.Store // nil on a standalone node
+	web           *webconfig.Store
 	guard         *access.Guard
 	retention     *general.Keeper // has the retention in force, which may not be that of options
 	locked        bool            // The node has had users and was started with an empty file, so it serves only health checks.
@@ -122,11 +122,11 @@ type registry interface {
 // Run has to follow, since it gives the addresses back.
 func New(cfg Config) (*Node, error) { return newNode(cfg, prometheus.NewRegistry()) }
 
-func newNode(cfg Config, all registry) (*Node, error) {
+func newNode(cfg Config, all registry) (_ *Node, err error) {
 	if err := cfg.EnsureDefaults(); err != nil {
 		return nil, err
 	}
-	if err := cfg.Validate(); err != nil {
+	if err := cfg.Validate(); err != nil && cfg.inherited == nil { // Only the web configuration file can have changed since then.
 		return nil, err
 	}
 	reg := problems.NewRegistry(all)
@@ -165,9 +165,15 @@ func newNode(cfg Config, all registry) (*Node, error) {
 	if err := n.options.Validate(); err != nil {
 		return nil, err
 	}
-	if err := web.Validate(cfg.Web.ConfigFile); err != nil {
-		return nil, fmt.Errorf("--web.config.file=%s: %w", cfg.Web.ConfigFile, err)
+	web := webconfig.Options{Path: cfg.Web.ConfigFile, Previous: cfg.inheritedWeb, Clock: clock, Logger: n.logger, Registerer: reg}
+	if n.web, err = webconfig.Open(web); err != nil {
+		return nil, err
 	}
+	defer func() {
+		if err != nil {
+			n.web.Close()
+		}
+	}()
 	if n.page, err = page.Handler(); err != nil {
 		return nil, err
 	}
@@ -201,6 +207,7 @@ func newNode(cfg Config, all registry) (*Node, error) {
 	n.newFitness()
 	n.monitor.WatchDiscovery(discovery.Failures)
 	n.newAlertmanager()
+	n.monitor.WatchCertificates(problems.Certificates{Cluster: n.trust, Web: n.web, ClientFiles: n.clientCertificates})
 	n.quitting, n.quit = context.WithCancel(context.Background())
 	n.cfg.LogFeatures(n.logger)
 	n.openAccess(file)
@@ -232,6 +239,7 @@ func (n *Node) Ready() bool { return n.monitor.Phase() == problems.Serving }
 // The order of stopping is the promise: a request that was let in finds all that it needs.
 func (n *Node) Run(ctx context.Context) error {
 	defer func() { _ = n.disk.Close() }() // It only stops a goroutine.
+	defer n.web.Close()
 	defer n.startLogs()()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -252,6 +260,7 @@ func (n *Node) Run(ctx context.Context) error {
 	serving.Go(func() { n.collector.Run(adapting) })
 	serving.Go(func() { n.monitor.Run(adapting) })
 	serving.Go(func() { n.guard.Run(adapting) })
+	serving.Go(func() { n.web.Run(adapting) })
 	if n.cfg.AutoReload && !n.locked {
 		serving.Go(func() { n.autoReload(adapting) })
 	}
@@ -307,7 +316,7 @@ func (n *Node) externalURL() *url.URL {
 		return u
 	}
 	u := &url.URL{Scheme: "http", Host: n.instance(), Path: n.cfg.Web.RoutePrefix}
-	if n.cfg.Web.ServesTLS() {
+	if n.web.TLS() {
 		u.Scheme = "https"
 	}
 	return u
@@ -324,7 +333,7 @@ func (n *Node) instance() string {
 
 // newServer returns a server with the node's web configuration.
 func (n *Node) newServer(listeners []net.Listener, h http.Handler, grpc bool) *server.Server {
-	opts := server.Options{GRPC: grpc, Drain: n.drain, Web: n.options.Web, WebConfigFile: n.cfg.Web.ConfigFile, Metrics: n.metrics.http, Logger: n.logger}
+	opts := server.Options{GRPC: grpc, Drain: n.drain, Web: n.options.Web, WebConfig: n.web, Metrics: n.metrics.http, Logger: n.logger}
 	opts.Web.MaxConnections = n.maxConnections
 	return server.New(listeners, n.shedConnections(h), opts)
 }

@@ -22,7 +22,7 @@ var ErrRestart = errors.New("the node has to be started again")
 
 // Inherit prepares c for the successor of a node that has ended with ErrRestart. If the configuration files have become invalid,
 // the successor keeps the configuration of that node, as after a failed reload.
-func (c *Config) Inherit(ended *Node) { c.inherited = ended.file.Load() }
+func (c *Config) Inherit(ended *Node) { c.inherited, c.inheritedWeb = ended.file.Load(), ended.web }
 
 const (
 	roleFile = "role.json"

@@ -20,8 +20,8 @@ import (
 )
 
 // Reload is the node's response to SIGHUP. It reads the configuration file, certificates and keys again, and applies them. If
-// any has an error, the configuration stays as it is, and Reload returns the error. Valid certificates, gossip keys and
-// alertmanager.yml are applied in any case.
+// any has an error, the configuration stays as it is, and Reload returns the error. Valid certificates, gossip keys, the web
+// configuration and alertmanager.yml are applied in any case.
 func (n *Node) Reload() error {
 	changed, err := n.reloadFiles(requested)
 	n.audit.Signal(audit.Reload, "SIGHUP", changed, err)
@@ -71,7 +71,10 @@ func (n *Node) reloadFiles(kind reloadKind) (changed []string, err error) {
 	if kind == requested {
 		defer n.requested.Add(1)
 	}
-	changed, err = n.reloadConfig(kind) // First, since it may turn notifications off.
+	changed, err = n.reloadConfig(kind)                               // First, since it may turn notifications off.
+	if failed := n.web.Reload(); failed != nil && kind == requested { // It follows its files by itself, and logs their errors.
+		err = errors.Join(err, fmt.Errorf("reload the web configuration: %w", failed))
+	}
 	if n.alertmanager == nil {
 		return changed, err
 	}

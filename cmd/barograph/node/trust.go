@@ -42,3 +42,12 @@ func (n *Node) reloadTrust() error {
 	}
 	return err
 }
+
+// clientCertificates returns the files of the certificates that the node presents to other servers.
+func (n *Node) clientCertificates() []string {
+	files := n.file.Load().ClientCertificates()
+	if n.alertmanager != nil {
+		files = append(files, n.alertmanager.ClientCertificates()...)
+	}
+	return files
+}

@@ -35,6 +35,7 @@ type checker struct {
 	overlap            string
 	pushUsage          []push.Usage
 	memory             []cluster.HealthCondition
+	clientCertificates map[string]clientCertificate // by file
 }
 
 // check updates this node's conditions and the list.
@@ -49,6 +50,7 @@ func (c *checker) check(now time.Time) {
 		c.differingRuleFiles = c.rules.Load().differingFiles()
 		c.targets, c.failure = c.failingTargets()
 		c.memory = c.memoryConditions()
+		c.readClientCertificates()
 		if g := c.gateway.Load(); g != nil {
 			c.overlaps, c.overlap = g.Overlaps()
 			groups, bytes := g.Usage()
@@ -56,7 +58,7 @@ func (c *checker) check(now time.Time) {
 		}
 	}
 	conditions := slices.Concat(c.raftConditions(), conditionsOf(now, c.nodeState()), c.relabelConditions(now), c.startConditions(), c.queryConditions())
-	conditions = slices.Concat(conditions, c.networkConditions(), c.flagConditions(), c.collisionConditions(), c.rescueConditions(), c.memory)
+	conditions = slices.Concat(conditions, c.networkConditions(), c.flagConditions(), c.collisionConditions(), c.rescueConditions(), c.memory, c.tlsConditions())
 	conditions = append(conditions, c.failingDiscoveries()...) // Last, since gossip drops what exceeds its limit.
 	own, before := c.dated(now, conditions), c.ownConditions()
 	c.conditions.Store(&own)
@@ -171,6 +173,7 @@ func (c *checker) known(now time.Time, own []cluster.HealthCondition) Known {
 		k.Status.Waits = "" // It replays its write-ahead log, as at every start.
 	case c.Phase() == Serving:
 		k.Unanswered, k.Silent = m.unanswered(now), m.Silent()
+		k.DialErrors = m.dialErrors()
 		k.Links = m.Cluster.Links().Links()
 		k.Shortfall = m.Horizon.Shortfall()
 		k.Differences = m.differences()

@@ -164,6 +164,19 @@ func (l *list) voters() {
 	l.add(p)
 }
 
+// silent adds a node that is alive, but does not answer.
+func (l *list) silent(n *cluster.NodeStatus) {
+	p := Problem{
+		ID: "node-silent", Node: n.Name,
+		Text: fmt.Sprintf("%s is alive, but does not answer at %s. Writes may wait for it. Queries read other replicas.", n.Name, n.Address),
+		Mend: "Check that the other nodes can reach this address, and that the machine is not overloaded.",
+	}
+	if err := l.DialErrors[n.ID]; err != "" {
+		p.Text += " The last attempt to connect failed: " + strings.TrimSuffix(err, ".") + "."
+	}
+	l.add(p)
+}
+
 // nodes adds the nodes that are down, do not answer, are not in the cluster or may lack samples.
 func (l *list) nodes() {
 	if l.Standalone {
@@ -185,11 +198,7 @@ func (l *list) nodes() {
 				Mend: "Start it again. If its process is running, it may be hung or still replaying its write-ahead log, or the others may not reach its gossip port (11015 by default).",
 			})
 		case slices.Contains(l.Silent, n.ID) && !slices.ContainsFunc(n.Conditions, comesOrGoes) && !l.hasBrokenLink(n.ID):
-			l.add(Problem{
-				ID: "node-silent", Node: n.Name,
-				Text: fmt.Sprintf("%s is alive, but does not answer at %s. Writes may wait for it. Queries read other replicas.", n.Name, n.Address),
-				Mend: "Check that the other nodes can reach this address, and that the machine is not overloaded.",
-			})
+			l.silent(n)
 		}
 		if n.Region != "" && n.Region != s.Region && n.Health == "alive" {
 			l.add(Problem{

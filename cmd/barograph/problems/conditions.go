@@ -43,6 +43,12 @@ var describers = map[string]func(l *list, n *cluster.NodeStatus, s Condition) Pr
 	udpBlocked:       describeUDPBlocked,
 	nameShared:       describeNameShared,
 
+	certificateEnds:      describeCertificateEnds,
+	certificateUntrusted: describeCertificateUntrusted,
+	webConfigRefused:     describeWebConfigRefused,
+	webConfigPending:     describeWebConfigPending,
+	plainHTTPRefused:     describePlainHTTPRefused,
+
 	rescueSnapshot: describeRescueSnapshot,
 	rescueFailed:   describeRescueFailed,
 	nodeDetached:   describeNodeDetached,
@@ -277,12 +283,6 @@ var describers = map[string]func(l *list, n *cluster.NodeStatus, s Condition) Pr
 		return Problem{
 			about: s.Text, Text: fmt.Sprintf("A background task on %s is failing and will be retried: %s.", n.Name, s.Text),
 			Mend: "See the error in the node's log. The usual causes are a full disk and disk errors.",
-		}
-	},
-	"certificate-ends": func(_ *list, n *cluster.NodeStatus, s Condition) Problem { // Text: the certificate; Count: Unix seconds
-		return Problem{
-			about: s.Text, Text: fmt.Sprintf("A certificate of %s (%s) expires on %s. After that, the nodes will reject each other's connections.", n.Name, s.Text, timeText(time.Unix(s.Count, 0))),
-			Mend: "Replace the certificate file, then reload the node (SIGHUP).",
 		}
 	},
 	"repair-late": func(_ *list, n *cluster.NodeStatus, _ Condition) Problem {

@@ -84,8 +84,6 @@ const (
 	lowDiskPercent = 5
 	// longestPass is the longest time that a full comparison with other replicas may take.
 	longestPass = 8 * 24 * time.Hour
-	// renewWithin is the remaining lifetime of a certificate at which a node reports certificate-ends.
-	renewWithin = 14 * 24 * time.Hour
 )
 
 // conditionsOf returns the health conditions of a node. The caller adds their times.
@@ -179,11 +177,6 @@ func conditionsOf(now time.Time, c *nodeState) (conditions []cluster.HealthCondi
 	}
 	each("outbox-given-up", "outbox_given_up_bytes_total", lately)
 	each("background-fails", "storage_background_failures_total", 5*recently)
-	for certificate, end := range c.metrics.series("trust_certificate_expiry_timestamp_seconds") {
-		if end > 0 && time.Unix(int64(end), 0).Sub(now) < renewWithin {
-			add("certificate-ends", int64(end), certificate)
-		}
-	}
 	pass := c.metrics.value("repair_last_pass_seconds", "")
 	if pass > longestPass.Seconds() && (!math.IsInf(pass, 1) || now.Sub(c.started) > longestPass) {
 		add("repair-late", 0, "")

@@ -66,10 +66,6 @@ func TestConditions(t *testing.T) {
 			{ID: "samples-refused", Text: "err-barograph-bad-line\na line can't be parsed"},
 		}},
 		{"outbox", func(c *nodeState) { c.hintBytes = map[string]int64{"n2": 80, "n3": 10} }, []cluster.HealthCondition{{ID: "outbox-fills", Text: "n2", Count: 80}}},
-		{"certificate", func(c *nodeState) {
-			c.metrics.values[seriesKey{"trust_certificate_expiry_timestamp_seconds", "node"}] = 1e9 + 3600
-			c.metrics.values[seriesKey{"trust_certificate_expiry_timestamp_seconds", "authority"}] = 2e9
-		}, []cluster.HealthCondition{{ID: "certificate-ends", Text: "node", Count: 1e9 + 3600}}},
 		{"first pass", func(c *nodeState) { c.metrics.values[seriesKey{name: "repair_last_pass_seconds"}] = math.Inf(1) }, nil},
 		{"no pass", func(c *nodeState) {
 			c.metrics.values[seriesKey{name: "repair_last_pass_seconds"}], c.started = math.Inf(1), now.Add(-9*24*time.Hour)

@@ -31,6 +31,19 @@ func (m *Member) Silent() (ids []string) {
 	return ids
 }
 
+// dialErrors returns why this node last failed to connect to others, by their IDs.
+func (m *Member) dialErrors() map[string]string {
+	errs := map[string]string{}
+	if p := m.Cluster.Placement(); p != nil {
+		for i := range p.Nodes {
+			if err := m.Cluster.LastDialError(p.Nodes[i].ID); err != "" {
+				errs[p.Nodes[i].ID.String()] = err
+			}
+		}
+	}
+	return errs
+}
+
 // unanswered returns the time range for which queries currently fail; nil if none do.
 func (m *Member) unanswered(now time.Time) *Span {
 	view := m.View()

@@ -25,7 +25,7 @@ type seriesKey struct{ name, labels string }
 var watchedMetrics = map[string]bool{
 	"storage_full": false, "wal_full": false, "wal_failed": false, "outbox_full": false,
 	"storage_waiting": false, "outbox_waiting": false, "consensus_waiting": false, "admission_overloaded": false,
-	"repair_last_pass_seconds": false, "trust_certificate_expiry_timestamp_seconds": false, "regions_up": false,
+	"repair_last_pass_seconds": false, "regions_up": false,
 	"backup_age_seconds": false, "backup_last_complete_timestamp_seconds": false, "backup_interval_seconds": false, "backup_backlog_seconds": false,
 	"backup_forked": false, "backup_vanished": false, "backup_unshared_nodes": false,
 	"head_series": false, "limit_active_series": false, "quota_active_series": false, "quota_active_series_limit": false,

@@ -59,6 +59,7 @@ type Monitor struct {
 	formerCluster atomic.Pointer[string]
 	colliding     atomic.Pointer[func() (series.Labels, bool)]
 	queryLogError atomic.Pointer[func() error]
+	certificates  atomic.Pointer[Certificates]
 
 	alertmanager      atomic.Pointer[func() alertmanager.Status]
 	remoteWriteStatus atomic.Pointer[func() sender.Overview]

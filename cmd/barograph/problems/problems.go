@@ -73,6 +73,8 @@ type Known struct {
 	LostParts []storage.LostPart
 	// Silent are the IDs of nodes that are alive in gossip, but do not answer RPCs.
 	Silent []string
+	// DialErrors has the last connection error of silent nodes, by their IDs.
+	DialErrors map[string]string
 	// Links are those between living nodes that are broken or healing.
 	Links []links.Link
 	// Admin is true if the node serves the admin API.
@@ -167,6 +169,7 @@ var kinds = []kind{
 	{accessLost, Critical, 0, 0},
 	{accessDiffers, Critical, soon, 0},
 	{accessWithoutTLS, Critical, 0, 0},
+	{certificateUntrusted, Critical, 0, 0},
 	{"clock-wrong", Critical, 0, soon},
 	{"clocks-differ", Warning, soon, soon},
 	{clockJumped, Warning, 0, 0},
@@ -214,6 +217,9 @@ var kinds = []kind{
 	{memoryBudgetTooSmall, Warning, 0, 0},
 	{"config-refused", Warning, 0, 0},
 	{"config-differs", Warning, 0, 0},
+	{webConfigRefused, Warning, 5 * time.Second, 0},
+	{webConfigPending, Warning, 5 * time.Second, 0},
+	{plainHTTPRefused, Warning, 0, 0},
 	{alertmanagerDiffers, Warning, rolloutTime, 0},
 	{alertmanagerFull, Warning, 0, 0},
 	{notificationsOff, Warning, 0, 0},
@@ -253,7 +259,7 @@ var kinds = []kind{
 	{"outbox-fills", Warning, 0, soon},
 	{"outbox-given-up", Warning, 0, 0},
 	{"background-fails", Warning, 0, 0},
-	{"certificate-ends", Warning, 0, 0},
+	{certificateEnds, Warning, 0, 0},
 	{"repair-late", Warning, 0, 0},
 	{slowStart, Warning, 0, 0},
 	{"node-starting", Info, 0, 0},

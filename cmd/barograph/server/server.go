@@ -10,9 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/prometheus/exporter-toolkit/web"
-
 	"github.com/barograph-db/barograph/cmd/barograph/config"
+	"github.com/barograph-db/barograph/cmd/barograph/webconfig"
 )
 
 const (
@@ -23,11 +22,13 @@ const (
 	maxHeaderBytes = 256 << 10
 )
 
-// Options of a Server. All but WebConfigFile, GRPC and Drain are required.
+// Options of a Server. All but WebConfig, WebConfigFile, GRPC and Drain are required.
 type Options struct {
 	// Web has the timeouts and the limit of connections.
 	Web config.Web
-	// WebConfigFile is the exporter-toolkit's file with TLS and users; empty means neither.
+	// WebConfig has the TLS settings and users that the servers of a node share.
+	WebConfig *webconfig.Store
+	// WebConfigFile is the file that a Server without WebConfig follows by itself; empty means neither TLS nor users.
 	WebConfigFile string
 	// GRPC allows HTTP/2 without TLS.
 	GRPC bool
@@ -41,7 +42,8 @@ type Options struct {
 type Server struct {
 	listeners []net.Listener
 	servers   []*http.Server
-	webConfig string
+	webConfig *webconfig.Store
+	webFile   string
 	drain     *Drain
 	logger    *slog.Logger
 }
@@ -50,7 +52,7 @@ type Server struct {
 // handler when it begins to serve.
 func New(listeners []net.Listener, h http.Handler, opts Options) *Server {
 	w := opts.Web
-	s := &Server{webConfig: opts.WebConfigFile, drain: opts.Drain, logger: opts.Logger}
+	s := &Server{webConfig: opts.WebConfig, webFile: opts.WebConfigFile, drain: opts.Drain, logger: opts.Logger}
 	if s.drain == nil {
 		s.drain = NewDrain(time.Duration(w.DrainTimeout))
 	}
@@ -71,7 +73,6 @@ func New(listeners []net.Listener, h http.Handler, opts Options) *Server {
 			ReadHeaderTimeout: time.Duration(w.HeaderTimeout),
 			IdleTimeout:       time.Duration(w.IdleTimeout),
 			MaxHeaderBytes:    MaxURLBytes + maxHeaderBytes,
-			ErrorLog:          slog.NewLogLogger(opts.Logger.Handler(), slog.LevelDebug),
 			// Handlers that read a body set their own deadline. This one is for all other responses, including the toolkit's 401:
 			// the server reads the rest of a body before it sends them. It ends with the body.
 			ReadTimeout: time.Duration(w.HeaderTimeout + w.BodyTimeout),
@@ -82,11 +83,35 @@ func New(listeners []net.Listener, h http.Handler, opts Options) *Server {
 
 // Run serves until Shutdown is called. If a listener fails, it calls failed at once, and the others continue.
 func (s *Server) Run(failed func(error)) {
+	if s.webConfig != nil {
+		s.serve(s.webConfig, failed)
+		return
+	}
+
+	store, err := webconfig.Open(webconfig.Options{Path: s.webFile, Logger: s.logger})
+	if err != nil {
+		for _, l := range s.listeners {
+			l.Close()
+		}
+		failed(err)
+		return
+	}
+	defer store.Close()
+
+	ctx, cancel := context.WithCancel(context.Background())
+	var following sync.WaitGroup
+	following.Go(func() { store.Run(ctx) })
+	s.serve(store, failed)
+	cancel()
+	following.Wait()
+}
+
+func (s *Server) serve(store *webconfig.Store, failed func(error)) {
 	var wg sync.WaitGroup
 	for i, l := range s.listeners {
 		wg.Go(func() {
 			defer l.Close()
-			err := web.Serve(l, s.servers[i], &web.FlagConfig{WebConfigFile: &s.webConfig}, s.logger)
+			err := store.Serve(l, s.servers[i])
 			if !errors.Is(err, http.ErrServerClosed) {
 				failed(fmt.Errorf("serve HTTP on %s: %w", l.Addr(), err))
 			}

@@ -1,0 +1,5 @@
+//go:build !linux
+
+package webconfig
+
+func newMemoryFile() (privateFile, bool) { return nil, false }
