@@ -24,6 +24,8 @@ func TestParseFileErrors(t *testing.T) {
 		{"two problems", "a: 1\nb: 2\n", `f.yml:1: unknown key "a"; f.yml:2: unknown key "b"`},
 		{"duration", "global:\n  scrape_interval: fast\n", `f.yml:2: "fast" is not a duration (like 15s, 5m or 30d)`},
 		{"duration without a unit", "global:\n  scrape_interval: 15\n", `f.yml:2: "15" is not a duration: a unit is missing (like 15s, 5m or 30d)`},
+		{"tiers as in the flag", `barograph: {retention: {time: "30d,5m:1y,1h:5y"}}`, `f.yml:1: "30d,5m:1y,1h:5y" is the form of the flag --storage.retention: ` +
+			`in a file, write barograph.retention as {time: 30d, tiers: {5m: 1y, 1h: 5y}}`},
 		{"duration in words", "barograph: {retention: {time: 30days}}", `f.yml:1: "30days" is not a duration: write 30d`},
 		{"size", "barograph:\n  retention:\n    size: big\n", `f.yml:3: "big" is not a size (like 512MB or 2GiB)`},
 		{"negative size", "barograph: {retention: {size: -5}}", `f.yml:1: "-5" is not a size (like 512MB or 2GiB)`},

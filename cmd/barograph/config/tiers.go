@@ -145,6 +145,15 @@ func (r *RetentionTimes) Set(s string) error {
 	return nil
 }
 
+// asYAML returns the value of barograph.retention that has the same meaning. There must be a tier.
+func (r RetentionTimes) asYAML() string {
+	tiers := "tiers: {" + strings.NewReplacer(":", ": ", ",", ", ").Replace(r.Tiers.String()) + "}"
+	if r.Raw == 0 {
+		return "{" + tiers + "}"
+	}
+	return fmt.Sprintf("{time: %s, %s}", r.Raw, tiers)
+}
+
 func (r RetentionTimes) String() string {
 	var parts []string
 	if r.Raw != 0 {

@@ -17,10 +17,14 @@ type Duration time.Duration
 
 // UnmarshalYAML reads Prometheus' format. An error has the line.
 func (d *Duration) UnmarshalYAML(n *yaml.Node) error {
-	if err := d.Set(n.Value); err != nil {
-		return lineError(n, "%w", err)
+	err := d.Set(n.Value)
+	if err == nil {
+		return nil
 	}
-	return nil
+	if times := (RetentionTimes{}); times.Set(n.Value) == nil && !times.Tiers.IsZero() {
+		return lineError(n, "%q is the form of the flag --storage.retention: in a file, write barograph.retention as %s", n.Value, times.asYAML())
+	}
+	return lineError(n, "%w", err)
 }
 
 // MarshalYAML returns Prometheus' format.
