@@ -82,5 +82,20 @@
 // An operator sees what runs (running.go), what was expensive (expensive.go) and who fills the node (congestion.go), and can
 // stop it (blocked.go).
 //
+// # Files
+//
+//	The engine      engine, options, errors, metrics, deprecated; apart (an engine with its own queues)
+//	A query         query, execution, finished, limited, cost; lists (parsing); active (the file that survives a crash)
+//	Its text        scan, nesting, regex, tree
+//	Queues          gate, gates, lane, queue, flights
+//	Memory          budget, consumers, waitlist, weigh, watch
+//	Columns         columns, operands, decide, planned, pushdown, gather, computed, selected, result
+//	promql's reads  queryable, selectors, scoped, downsampled, newest, coverage
+//	The cache       cached, changes, moments, survey, steps
+//	Slices          sliced, slicesahead, slicesize, joinedslices
+//	Other nodes     serve, replica, holds; whole and counted (the cluster as one node, for other regions)
+//	Copies          copy, own, shards, pager, export
+//	Operators       running, expensive, congestion, blocked
+//
 // All exported methods of Engine may be called concurrently.
 package querier
