@@ -51,8 +51,9 @@ func (n *Node) ready(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 
-		// If all disks are full, no node can catch up, and none would pass its startup probe.
-		canCatchUp := n.fitness.Own() == fitness.Fit || n.fitness.Own() == fitness.Recovering
+		// If all disks are full, no node can catch up, and none would pass its startup probe. Other faults pass by themselves, and
+		// Kubernetes does not repeat that probe afterwards.
+		canCatchUp := n.fitness.Own() != fitness.Full
 		if c := n.cluster(); c != nil && canCatchUp && r.FormValue("caught_up") == "true" {
 			if why := c.CatchingUp(); why != "" {
 				server.Unavailable(w, "starting", explain("Barograph is catching up.", "Barograph is catching up: "+why+"."))

@@ -195,6 +195,7 @@ func TestStalledNodeThatMustNotExit(t *testing.T) {
 			w.requireHandover(sick, well)
 			time.Sleep(time.Minute)
 			w.requireStatus(sick, "/-/ready", http.StatusServiceUnavailable)
+			w.requireStatus(sick, "/-/ready?caught_up=true", http.StatusServiceUnavailable) // It lacks the latest samples.
 			require.Contains(w.t, w.send(well, http.MethodGet, "/api/v1/status/problems", "").Body.String(), "The disk of "+sick.name+" has stalled")
 			deletion := w.send(well, http.MethodPost, "/api/v1/admin/tsdb/delete_series?match[]=done", "")
 			require.Equal(w.t, http.StatusNoContent, deletion.Code, deletion.Body)
