@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/prometheus/promql/parser"
 
 	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
+	"github.com/barograph-db/barograph/cmd/barograph/dirimport"
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/bulk"
 	"github.com/barograph-db/barograph/ingest/catalog"
@@ -286,7 +287,10 @@ func (c *restorer) sendSamples(ctx context.Context, s streams, plan *restore.Pla
 	if rejected {
 		missing = append(missing, errors.New("the target rejected some samples"))
 	}
-	fmt.Fprintf(s.out, "Restored %s in %s.\n", counted(result.Samples, "sample"), time.Since(p.start).Round(time.Millisecond))
+	if result.Displaced > 0 { // This is no failure, since the backup of a downsampled window comes in parts that look the same.
+		fmt.Fprintf(s.err, "warning: the target has left out %s. They are lost unless these windows already have them\n", dirimport.DescribeDisplaced(result))
+	}
+	fmt.Fprintf(s.out, "Restored %s in %s.\n", counted(result.Stored(), "sample"), time.Since(p.start).Round(time.Millisecond))
 	if err == nil && len(c.match) > 0 && result.Samples == 0 && len(result.Rejected) == 0 && len(losses) == 0 {
 		fmt.Fprintln(s.err, "warning: --match selects no samples of this backup; check the selector, or add --as-of if the series were deleted")
 	}

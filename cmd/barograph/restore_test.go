@@ -26,6 +26,7 @@ type restoreTarget struct {
 
 	mu       sync.Mutex
 	reject   []bulk.Rejection
+	displace bool           // one sample of each request
 	samples  map[string]int // by metric name
 	catalogs []*catalog.Catalog
 }
@@ -54,6 +55,9 @@ func (r *restoreTarget) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		all, err := bundle.Decode(body, nil)
 		assert.NoError(r.t, err)
 		result := bulk.Result{Rejected: r.reject}
+		if r.displace {
+			result.Displaced, result.FirstDisplaced = 1, "kept"
+		}
 		for _, s := range all {
 			for _, c := range s.Chunks {
 				r.samples[string(s.Labels.Get("__name__"))] += c.Samples
@@ -195,7 +199,9 @@ func TestRestoreSaysWhatIsMissing(t *testing.T) {
 	r.restore(0, dir)
 	r.reject = []bulk.Rejection{{ID: "err-barograph-too-new", Samples: 1}}
 	require.Contains(t, r.restore(1, dir), "the target rejected 1 sample: err-barograph-too-new")
-	r.reject = nil
+	r.reject, r.displace = nil, true
+	require.Regexp(t, `warning: the target has left out \d samples? that overlaps? downsampled windows`, r.restore(0, dir))
+	r.displace = false
 
 	b.putIncomplete(t, b.newest.Time)
 	out := r.restore(0, dir)
