@@ -2,7 +2,6 @@ package alertmanager
 
 import (
 	"fmt"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,6 +14,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/vote"
 	"github.com/barograph-db/barograph/ruler/alertmanager/state"
 	"github.com/barograph-db/barograph/storage/scope"
+	"github.com/barograph-db/barograph/storage/secretfile"
 )
 
 // Alertmanager is one node's part in sending notifications. Call New, then Attach, and then Run. WatchAlarms (once), Reload,
@@ -194,19 +194,12 @@ func (a *Alertmanager) Watched() []string {
 	return []string{a.opts.File}
 }
 
-// ClientCertificates returns the files of the certificates that the receivers' HTTP clients present.
-func (a *Alertmanager) ClientCertificates() (files []string) {
-	c := a.setup.Load().config
-	if c == nil {
-		return nil
+// ClientCertificates returns the certificates that the integrations present to their servers.
+func (a *Alertmanager) ClientCertificates() []secretfile.ClientCertificate {
+	if c := a.setup.Load().config; c != nil {
+		return c.clientCertificates
 	}
-	for _, client := range httpClients(c.file) {
-		if client != nil && client.TLSConfig.CertFile != "" {
-			files = append(files, client.TLSConfig.CertFile)
-		}
-	}
-	slices.Sort(files)
-	return slices.Compact(files)
+	return nil
 }
 
 // Status has what may be wrong with this node's Alertmanager.

@@ -26,6 +26,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/barograph-db/barograph/ruler/alertmanager/robot"
+	"github.com/barograph-db/barograph/storage/secretfile"
 	"github.com/barograph-db/barograph/storage/yamlfile"
 )
 
@@ -60,7 +61,8 @@ type Config struct {
 	// failingTemplates counts the warnings about templates.
 	failingTemplates int
 	// rollbackSteps name what release 0.4.0 would refuse.
-	rollbackSteps []string
+	rollbackSteps      []string
+	clientCertificates []secretfile.ClientCertificate
 }
 
 // initMatchers makes the library's global parser accept UTF-8 label names, as Alertmanager does by default.
@@ -101,7 +103,7 @@ func load(opts *Options, sh *shared, saved *sources) (c *Config, err error) {
 		return nil, err
 	}
 	hidden = findSecrets(doc)
-	c.secrets = hidden
+	c.secrets, c.clientCertificates = hidden, secretfile.FindClientCertificates(doc, c.sources.Dir)
 	lists := findIntegrationLists(doc)
 	if c.file, err = decode(c.sources.Text, lists); err != nil {
 		return nil, yamlfile.NameOddSpaces(c.sources.Text, err)
@@ -217,25 +219,17 @@ func setDirectory(c *config.Config, dir string) {
 	for i, path := range c.Templates {
 		c.Templates[i] = commonconfig.JoinDir(dir, path)
 	}
-	for _, client := range httpClients(c) {
-		client.SetDirectory(dir)
-	}
-}
-
-// httpClients returns the global http_config and those of the receivers. Some may be nil, or occur several times.
-func httpClients(c *config.Config) []*commonconfig.HTTPClientConfig {
-	clients := []*commonconfig.HTTPClientConfig{c.Global.HTTPConfig}
+	c.Global.HTTPConfig.SetDirectory(dir)
 	for _, r := range c.Receivers {
 		for _, list := range reflect.ValueOf(r).Fields() {
 			for i := 0; list.Kind() == reflect.Slice && i < list.Len(); i++ {
 				if field := list.Index(i).Elem().FieldByName("HTTPConfig"); field.IsValid() {
 					client, _ := reflect.TypeAssert[*commonconfig.HTTPClientConfig](field)
-					clients = append(clients, client)
+					client.SetDirectory(dir)
 				}
 			}
 		}
 	}
-	return clients
 }
 
 func (c *Config) parseTemplates(opts *Options) (err error) {

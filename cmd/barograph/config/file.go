@@ -26,6 +26,7 @@ import (
 	"github.com/barograph-db/barograph/ruler/notify"
 	"github.com/barograph-db/barograph/ruler/rules"
 	"github.com/barograph-db/barograph/storage/expiry"
+	"github.com/barograph-db/barograph/storage/secretfile"
 	"github.com/barograph-db/barograph/storage/yamlfile"
 )
 
@@ -55,7 +56,8 @@ type File struct {
 	dir    string // that names of files are relative to
 
 	// main is the file of --config.file, and own the one that has the section barograph, or would have it.
-	main, own source
+	main, own          source
+	clientCertificates []secretfile.ClientCertificate
 	// watched has the names and patterns of the files that the configuration was read from.
 	watched []string
 

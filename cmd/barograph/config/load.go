@@ -78,6 +78,7 @@ func (r fileReader) jobs(f *File, path string) (err error) {
 		return fileError(path, err)
 	}
 	f.jobFiles = f.findJobFiles()
+	f.clientCertificates = f.findClientCertificates()
 	for _, c := range f.jobs {
 		f.missing = append(f.missing, c.Missing()...)
 	}

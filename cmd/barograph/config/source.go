@@ -98,38 +98,17 @@ func (f *File) Watched() []string {
 
 // namedFiles returns the path of the file, and the values of its keys that end in _file or _files, except for logs. Targets are
 // under the key files, and are watched by their discovery.
-func (s *source) namedFiles() []string {
-	isFile := func(key string) bool {
-		key = strings.TrimSuffix(key, "s")
-		return strings.HasSuffix(key, "_file") && !strings.HasSuffix(key, "log_file")
-	}
-	return append(s.filesUnder(isFile), s.path)
-}
-
-// ClientCertificates returns the files of the certificates that the node presents to targets and other servers.
-func (f *File) ClientCertificates() []string {
-	isCertificate := func(key string) bool { return key == "cert_file" }
-	names := append(f.main.filesUnder(isCertificate), f.own.filesUnder(isCertificate)...)
-	for _, c := range f.jobs { // They may come from scrape_config_files.
-		if name := c.HTTPClient.TLSConfig.CertFile; name != "" {
-			names = append(names, name)
-		}
-	}
-	slices.Sort(names)
-	return slices.Compact(names)
-}
-
-// filesUnder returns the paths that are the values of certain keys, at any depth.
-func (s *source) filesUnder(isFile func(key string) bool) (names []string) {
+func (s *source) namedFiles() (names []string) {
 	if s.doc == nil {
-		return nil
+		return []string{s.path}
 	}
 	var walk func(n *yaml.Node, isName bool)
 	walk = func(n *yaml.Node, isName bool) {
 		switch {
 		case n.Kind == yaml.MappingNode:
 			for i := 0; i+1 < len(n.Content); i += 2 {
-				walk(n.Content[i+1], isFile(n.Content[i].Value))
+				key := strings.TrimSuffix(n.Content[i].Value, "s")
+				walk(n.Content[i+1], strings.HasSuffix(key, "_file") && !strings.HasSuffix(key, "log_file"))
 			}
 		case n.Kind == yaml.SequenceNode:
 			for _, item := range n.Content {
@@ -143,5 +122,5 @@ func (s *source) filesUnder(isFile func(key string) bool) (names []string) {
 	}
 	walk(s.doc, false)
 	slices.Sort(names)
-	return slices.Compact(names)
+	return append(slices.Compact(names), s.path)
 }

@@ -59,19 +59,25 @@ func TestTLSOnEveryPortUnderLoadFromPrometheus(t *testing.T) {
 	c.startPrometheus(program, "http")
 	begin := c.awaitSamples()
 
+	t.Log("Turn TLS on too early, and off again")
+	c.allowClients(first, "prometheus")
+	c.awaitProblem(first, "web-config-needs-restart", "turn TLS on")
+	c.restart(first, "https")
+	c.awaitProblem(first, "plain-http-refused", "Prometheus/")
+	c.write(first.webConfig, "")
+	c.restart(first, "http")
+	c.awaitSamples()
+
 	t.Log("Turn TLS on")
 	c.reloadPrometheus("http", "https")
-	for _, n := range c.members {
-		c.allowClients(n, "prometheus")
-	}
-	c.awaitProblem(first, "web-config-needs-restart", "turn TLS on")
-	for _, n := range c.members {
-		c.restart(n, "https")
-	}
-	c.awaitProblem(first, "plain-http-refused", "Prometheus/")
 	c.awaitSamples()
 	require.Zero(t, c.inPrometheus("prometheus_remote_storage_samples_failed_total"))
 	c.reloadPrometheus("https")
+	for _, n := range c.members {
+		c.allowClients(n, "prometheus")
+		c.restart(n, "https")
+	}
+	c.awaitSamples()
 	c.checkPorts(first)
 
 	t.Log("Renew all certificates")
@@ -119,6 +125,10 @@ func TestTLSOnEveryPortUnderLoadFromPrometheus(t *testing.T) {
 	want, _, _, err := newAPI(t, c.prometheus).Query(t.Context(), expr, end)
 	require.NoError(t, err)
 	require.Greater(t, len(points(want)), 1000)
+	scrapes := want.(model.Matrix)[0].Values
+	for i := range scrapes[1:] {
+		require.Less(t, scrapes[i+1].Timestamp.Sub(scrapes[i].Timestamp), 30*time.Second, "a reload has kept Prometheus from scraping")
+	}
 	for _, n := range c.members {
 		require.Equal(t, points(want), points(c.query(n, expr, end)), n.name)
 	}
@@ -404,7 +414,7 @@ func (c *securedCluster) startPrometheus(program string, schemes ...string) {
 	c.t.Helper()
 	launch(c.t, "http://"+c.prometheus+"/-/ready", filepath.Join(c.dir, "prometheus.log"), program,
 		"--config.file="+c.configurePrometheus(schemes), "--storage.tsdb.path="+filepath.Join(c.dir, "prometheus"),
-		"--web.listen-address="+c.prometheus, "--web.enable-lifecycle", "--storage.remote.flush-deadline=1s")
+		"--web.listen-address="+c.prometheus, "--web.enable-lifecycle")
 }
 
 func (c *securedCluster) reloadPrometheus(schemes ...string) {

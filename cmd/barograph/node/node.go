@@ -207,7 +207,7 @@ func newNode(cfg Config, all registry) (_ *Node, err error) {
 	n.newFitness()
 	n.monitor.WatchDiscovery(discovery.Failures)
 	n.newAlertmanager()
-	n.monitor.WatchCertificates(problems.Certificates{Cluster: n.trust, Web: n.web, ClientFiles: n.clientCertificates})
+	n.monitor.WatchCertificates(problems.Certificates{Cluster: n.trust, Web: n.web, Clients: n.clientCertificates})
 	n.quitting, n.quit = context.WithCancel(context.Background())
 	n.cfg.LogFeatures(n.logger)
 	n.openAccess(file)

@@ -51,7 +51,8 @@ func (s *stack) openRules(*scope) (err error) {
 		ExternalURL: s.external, Resend: time.Duration(c.ResendDelay), CatchUp: time.Duration(c.CatchUp),
 		Grace: time.Duration(c.Grace), GraceIsLimit: c.GraceGiven,
 		Concurrency: c.MaxConcurrentEvals, Timeout: time.Duration(s.options.Query.Timeout),
-		Takeover: s.takeover(), MergedUntil: s.mergedUntil, Clock: s.clock, Logger: s.logger, Registerer: s.registry,
+		SlashesSupported: s.gate(protocol.NamespaceSlashes),
+		Takeover:         s.takeover(), MergedUntil: s.mergedUntil, Clock: s.clock, Logger: s.logger, Registerer: s.registry,
 	}
 	if s.duties.Pairs {
 		opts.OtherSite = func() ruler.OtherSite { return ruler.OtherSite(s.site.Load().Coverage()) }
@@ -59,7 +60,6 @@ func (s *stack) openRules(*scope) (err error) {
 	if s.member != nil {
 		publishes := func(id placement.NodeID) bool { return s.member.cluster.Supports(id, protocol.RuleFileVotes) }
 		opts.Rollout = rollout.Gossip{Peers: s.peers, Publishes: publishes}
-		opts.SlashesSupported = func() bool { return s.member.cluster.AllSupport(protocol.NamespaceSlashes) }
 		opts.Writable = func() bool { return s.fitness.Writable(s.peers) }
 		if r.former, err = s.formerStates(s.peers.Self()); err != nil {
 			return err

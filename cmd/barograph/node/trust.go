@@ -2,8 +2,10 @@ package node
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/barograph-db/barograph/cluster/trust"
+	"github.com/barograph-db/barograph/storage/secretfile"
 )
 
 // openTrust reads the certificates and keys with which the nodes of a cluster authenticate each other.
@@ -43,11 +45,11 @@ func (n *Node) reloadTrust() error {
 	return err
 }
 
-// clientCertificates returns the files of the certificates that the node presents to other servers.
-func (n *Node) clientCertificates() []string {
-	files := n.file.Load().ClientCertificates()
+// clientCertificates returns the certificates that the node presents to other servers.
+func (n *Node) clientCertificates() []secretfile.ClientCertificate {
+	certs := n.file.Load().ClientCertificates()
 	if n.alertmanager != nil {
-		files = append(files, n.alertmanager.ClientCertificates()...)
+		return slices.Concat(certs, n.alertmanager.ClientCertificates())
 	}
-	return files
+	return certs
 }

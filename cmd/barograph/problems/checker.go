@@ -9,6 +9,7 @@ import (
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/ingest/push"
 	"github.com/barograph-db/barograph/ingest/scrape"
+	"github.com/barograph-db/barograph/storage/secretfile"
 )
 
 // checker is the state of Monitor.Run.
@@ -35,7 +36,7 @@ type checker struct {
 	overlap            string
 	pushUsage          []push.Usage
 	memory             []cluster.HealthCondition
-	clientCertificates map[string]clientCertificate // by file
+	clientCertificates map[secretfile.ClientCertificate]clientChain
 }
 
 // check updates this node's conditions and the list.

@@ -2,6 +2,7 @@ package problems
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/x509"
 	"fmt"
 	"strings"
@@ -10,7 +11,7 @@ import (
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cluster/trust"
 	"github.com/barograph-db/barograph/cmd/barograph/webconfig"
-	"github.com/barograph-db/barograph/storage/textfile"
+	"github.com/barograph-db/barograph/storage/secretfile"
 )
 
 const (
@@ -26,9 +27,6 @@ const (
 	clusterUse = "cluster"
 	webUse     = "web"
 	clientUse  = "client"
-
-	// maxCertificateFileBytes is far more than any chain takes.
-	maxCertificateFileBytes = 1 << 20
 )
 
 // Certificates tells a Monitor what a node presents in handshakes.
@@ -36,33 +34,36 @@ type Certificates struct {
 	// Cluster is nil on a standalone node.
 	Cluster *trust.Store
 	Web     *webconfig.Store
-	// ClientFiles returns the files of the certificates that the node presents as a client of other servers.
-	ClientFiles func() []string
+	// Clients returns the certificates that the node presents as a client of other servers.
+	Clients func() []secretfile.ClientCertificate
 }
 
 // WatchCertificates adds the problems of certificates and of the web configuration.
 func (m *Monitor) WatchCertificates(c Certificates) { m.certificates.Store(&c) }
 
-// clientCertificate is a file with a certificate, and its issuers if there are any.
-type clientCertificate struct {
-	text  []byte
-	chain trust.Chain
+// clientChain is the chain of a client certificate, with the texts that it was parsed from.
+type clientChain struct {
+	cert, authorities []byte
+	chain             trust.Chain
 }
 
-// readClientCertificates parses the files that have changed. The clients report those that they can't use.
+// readClientCertificates parses those that have changed. The clients report the ones that they can't use.
 func (c *checker) readClientCertificates() {
 	watched := c.certificates.Load()
 	if watched == nil {
 		return
 	}
-	current := map[string]clientCertificate{}
-	for _, path := range watched.ClientFiles() {
-		cert := c.clientCertificates[path]
-		if text, _ := textfile.Read(path, maxCertificateFileBytes); !bytes.Equal(text, cert.text) {
-			cert.text = text
-			cert.chain, _ = trust.PresentedChain(text, nil, c.opts.Clock.Now())
+	current := map[secretfile.ClientCertificate]clientChain{}
+	for _, source := range watched.Clients() {
+		if _, done := current[source]; done {
+			continue
 		}
-		current[path] = cert
+		known := c.clientCertificates[source]
+		if cert, authorities := source.Read(); !bytes.Equal(cert, known.cert) || !bytes.Equal(authorities, known.authorities) {
+			known = clientChain{cert: cert, authorities: authorities}
+			known.chain, _ = trust.PresentedChain(cert, authorities, c.opts.Clock.Now())
+		}
+		current[source] = known
 	}
 	c.clientCertificates = current
 }
@@ -98,11 +99,11 @@ func (c *checker) tlsConditions() (conditions []Condition) {
 }
 
 // firstDue returns the client certificate that needs renewal most urgently, or nil.
-func firstDue(certs map[string]clientCertificate, now time.Time) (file string, first *x509.Certificate) {
-	for path, cert := range certs {
-		due := cert.chain.Due(now)
-		if due != nil && (first == nil || due.NotAfter.Before(first.NotAfter) || due.NotAfter.Equal(first.NotAfter) && path < file) {
-			file, first = path, due
+func firstDue(clients map[secretfile.ClientCertificate]clientChain, now time.Time) (file string, first *x509.Certificate) {
+	for source, client := range clients {
+		due := client.chain.Due(now)
+		if due != nil && (first == nil || cmp.Or(due.NotAfter.Compare(first.NotAfter), cmp.Compare(source.CertFile, file)) < 0) {
+			file, first = source.CertFile, due
 		}
 	}
 	return file, first
@@ -140,8 +141,8 @@ func describeCertificateEnds(l *list, n *cluster.NodeStatus, s Condition) Proble
 		purpose, effect = "for HTTPS", "clients refuse new connections to it"
 		p.Mend = "Renew it in the files that --web.config.file names. The node uses them at once."
 	case clientUse:
-		purpose, effect = "as a client, with "+file, "servers refuse its new connections"
-		p.Mend = "Renew it in that file. The node uses it for the next request."
+		purpose, effect = "as a client, with "+cmp.Or(file, "an inline tls_config.cert"), "servers refuse its new connections"
+		p.Mend = "Renew it there. The node uses a new file for the next request, and an inline certificate after a reload."
 	default:
 		purpose, effect = "for connections between nodes", "it can't restart, or connect to other nodes again. Open connections stay up"
 		p.Mend = "Renew it in --cluster.tls-cert-file or --cluster.tls-ca-file, then reload the node (SIGHUP)."
@@ -184,6 +185,6 @@ func describeWebConfigPending(_ *list, n *cluster.NodeStatus, s Condition) Probl
 func describePlainHTTPRefused(_ *list, n *cluster.NodeStatus, s Condition) Problem {
 	return Problem{
 		Text: fmt.Sprintf("%s serves HTTPS, but gets plain HTTP requests from %s. It answers 503, so senders retry until their buffers are full.", n.Name, s.Text),
-		Mend: "Change the client's URL to https. Prometheus discards its backlog if you edit the URL, so add a second remote_write entry, as docs/security.md shows.",
+		Mend: "Change the client's URL to https. Prometheus discards its backlog if you do that now, so first read docs/security.md.",
 	}
 }

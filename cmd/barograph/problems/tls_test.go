@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/trust"
+	"github.com/barograph-db/barograph/storage/secretfile"
 )
 
 func TestCertificateEnds(t *testing.T) {
@@ -29,9 +30,11 @@ func TestCertificateEnds(t *testing.T) {
 	require.Contains(t, p.Text, `The certificate "CN=a\nb", which n2 needs for HTTPS, expires on 2026-01-05`)
 	require.Equal(t, Critical, describe(appendExpiry(nil, clusterUse, "", ending(day), now)).Severity)
 
-	file, due := firstDue(map[string]clientCertificate{
-		"valid.crt": {chain: trust.Chain{ending(100 * day)}}, "soon.crt": {chain: trust.Chain{ending(day)}},
-		"expired.crt": {chain: trust.Chain{ending(-day)}}, "unreadable.crt": {},
+	file, due := firstDue(map[secretfile.ClientCertificate]clientChain{
+		{CertFile: "valid.crt"}:      {chain: trust.Chain{ending(100 * day)}},
+		{CertFile: "soon.crt"}:       {chain: trust.Chain{ending(day)}},
+		{CertFile: "expired.crt"}:    {chain: trust.Chain{ending(-day)}},
+		{CertFile: "unreadable.crt"}: {},
 	}, now)
 	p = describe(appendExpiry(nil, clientUse, file, due, now))
 	require.Equal(t, Critical, p.Severity)

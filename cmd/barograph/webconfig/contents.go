@@ -87,7 +87,9 @@ func (c *contents) checkSuccessor(next *contents, guarded bool) error {
 	case c.tls.verifiesClients() && c.tls.hasClientCAs() && !next.tls.hasClientCAs():
 		lost = "all its client CAs"
 	case c.tls.restrictsNames() && !next.tls.restrictsNames():
-		lost = "its client_allowed_sans"
+		lost = "its client_allowed_sans (write [] to allow no name)"
+	case c.tls.requiresCertificates() && !next.tls.requiresCertificates() && !next.tls.restrictsNames() && !guarded && len(next.handler.Users) == 0:
+		lost = "its requirement of client certificates, and nothing else keeps clients out"
 	default:
 		return nil
 	}

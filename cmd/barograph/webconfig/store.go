@@ -2,6 +2,7 @@ package webconfig
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"sync"
@@ -9,7 +10,7 @@ import (
 	"time"
 
 	"github.com/prometheus/exporter-toolkit/web"
-	"go.yaml.in/yaml/v2"
+	"go.yaml.in/yaml/v3"
 
 	"github.com/barograph-db/barograph/cluster/trust"
 	"github.com/barograph-db/barograph/storage/backoff"
@@ -126,7 +127,7 @@ func (s *Store) Close() {
 // Run follows changes of the files, and disconnects clients that have lost their access, until ctx ends.
 func (s *Store) Run(ctx context.Context) {
 	for s.copy != nil && backoff.Sleep(ctx, checkInterval) {
-		s.refresh()
+		s.reloadIf(func(seen *sources) bool { return seen.changed() || errors.Is(s.state.Load().err, errNotYetValid) })
 		s.disconnectWithdrawn()
 	}
 }
@@ -197,6 +198,9 @@ func (s *Store) loadSuccessorLocked(current *contents, from *sources) (_ *conten
 		return nil, "", err
 	}
 	if err := current.checkSuccessor(next, s.mu.guarded); err != nil {
+		return nil, "", err
+	}
+	if err := current.tls.checkSuccessor(next.tls, s.opts.Clock.Now()); err != nil {
 		return nil, "", err
 	}
 	next, pending = current.keepFixed(*next)

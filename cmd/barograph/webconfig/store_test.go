@@ -263,6 +263,35 @@ func TestVerificationOfClientsStays(t *testing.T) {
 		f.write("web.yml", file)
 		f.write("ca.crt", "")
 		check("an empty CA file")
+		f.write("ca.crt", string(trusttest.NewCA(t, "another").PEM)+string(f.ca.PEM[:200]))
+		check("a CA file that is cut off")
+
+		f.write("ca.crt", "\uFEFF"+string(f.ca.PEM))
+		require.NoError(t, f.store.Reload())
+		require.Equal(t, http.StatusOK, f.client("agent").get("/"))
+	})
+}
+
+func TestCertificatesBecomeOptionalOnlyBesideUsers(t *testing.T) {
+	serving(t, withClients, func(t *testing.T, f *fixture) {
+		f.write("web.yml", strings.Replace(withClients, "RequireAndVerifyClientCert", "VerifyClientCertIfGiven", 1))
+		require.ErrorContains(t, f.store.Reload(), "nothing else keeps clients out")
+		require.Zero(t, f.client("").get("/"))
+		f.store.SetGuarded(true)
+		require.Equal(t, http.StatusOK, f.client("").get("/"))
+	})
+}
+
+func TestCertificateWaitsUntilItIsValid(t *testing.T) {
+	serving(t, withTLS, func(t *testing.T, f *fixture) {
+		start := time.Now().Add(time.Minute)
+		f.issue(f.ca, "web", func(c *x509.Certificate) { c.NotBefore = start })
+		require.Equal(t, http.StatusOK, f.client("").get("/"))
+		require.ErrorIs(t, f.store.Status().Err, errNotYetValid)
+
+		time.Sleep(time.Minute + 2*checkInterval)
+		require.NoError(t, f.store.Status().Err)
+		require.WithinDuration(t, start, f.store.Status().Chain[0].NotBefore, time.Second)
 	})
 }
 
@@ -374,7 +403,8 @@ func TestFailuresAreCountedAndLogged(t *testing.T) {
 }
 
 func TestSettingsOfTheToolkitApply(t *testing.T) {
-	const file = "rate_limit: {interval: 1h, burst: 2}\nhttp_server_config: {http2: false}\nbasic_auth_users: {123: '" + secretHash + "', ops: '" + secretHash + "'}\n"
+	const file = "rate_limit: {interval: 1h, burst: 2}\nhttp_server_config: {http2: false}\nbasic_auth_users:\n" +
+		"  {123: &h '" + secretHash + "', '<<': *h, 'on': *h, ops: *h}\n"
 	serving(t, file+withTLS+"  max_version: TLS12\n", func(t *testing.T, f *fixture) {
 		c := f.client("")
 		require.Equal(t, http.StatusUnauthorized, c.get("/"))

@@ -1,22 +1,29 @@
 package webconfig
 
 import (
+	"bytes"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/pem"
 	"errors"
 	"fmt"
+	"io"
+	"strings"
 	"time"
 
 	"github.com/prometheus/common/config"
 	"github.com/prometheus/exporter-toolkit/web"
 
 	"github.com/barograph-db/barograph/cluster/trust"
+	"github.com/barograph-db/barograph/storage/textfile"
 )
 
 // tlsSettings is a valid tls_server_config with the contents of its files. It is immutable. Its predicates accept nil.
 type tlsSettings struct {
 	config *tls.Config
 	chain  trust.Chain
+	// incomplete is set if the certificate's file or that of the client CAs has a certificate that can't be parsed.
+	incomplete bool
 	// checkNames checks a client's certificate against client_allowed_sans. It is nil if there are none.
 	checkNames func(raw [][]byte, _ [][]*x509.Certificate) error
 }
@@ -49,6 +56,7 @@ func loadTLS(c web.TLSConfig, http2 bool, from *sources, now time.Time) (*tlsSet
 	t := &tlsSettings{config: conf, checkNames: conf.VerifyPeerCertificate}
 	conf.VerifyPeerCertificate = nil
 
+	t.incomplete = hasBrokenCertificate(c.TLSCert) || hasBrokenCertificate(c.ClientCAsText)
 	t.chain, err = trust.PresentedChain([]byte(c.TLSCert), []byte(c.ClientCAsText), now)
 	return t, err
 }
@@ -64,6 +72,9 @@ func inlineFiles(c *web.TLSConfig, from *sources) error {
 			continue
 		}
 		data, err := from.read(*f.path)
+		if err == nil {
+			data, err = io.ReadAll(textfile.NewReader(bytes.NewReader(data))) // A byte-order mark would hide the first certificate.
+		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", f.name, err)
 		}
@@ -72,6 +83,35 @@ func inlineFiles(c *web.TLSConfig, from *sources) error {
 	}
 	c.TLSKey = config.Secret(key)
 	return nil
+}
+
+// hasBrokenCertificate reports whether a certificate in PEM text is cut off or corrupt. Libraries skip such a one in silence.
+func hasBrokenCertificate(text string) bool {
+	valid := 0
+	for block, rest := pem.Decode([]byte(text)); block != nil; block, rest = pem.Decode(rest) {
+		if _, err := x509.ParseCertificate(block.Bytes); err == nil {
+			valid++
+		}
+	}
+	return valid < strings.Count(text, "-----BEGIN CERTIFICATE-----")
+}
+
+var errNotYetValid = errors.New("the new certificate is not valid yet")
+
+// checkSuccessor returns an error if next would lock out clients that t admits, although the toolkit accepts it.
+func (t *tlsSettings) checkSuccessor(next *tlsSettings, now time.Time) error {
+	switch {
+	case t == nil || next == nil:
+	case next.incomplete && !t.incomplete:
+		return errors.New("tls_server_config: a certificate in cert_file or client_ca_file is cut off or corrupt")
+	case now.Before(next.chain[0].NotBefore) && !now.Before(t.chain[0].NotBefore) && now.Before(t.chain.End()):
+		return fmt.Errorf("%w, and will be used from %s on", errNotYetValid, next.chain[0].NotBefore.UTC().Format(time.RFC3339))
+	}
+	return nil
+}
+
+func (t *tlsSettings) requiresCertificates() bool {
+	return t != nil && t.config.ClientAuth == tls.RequireAndVerifyClientCert
 }
 
 func (t *tlsSettings) verifiesClients() bool {

@@ -133,7 +133,8 @@ func (s *s3) cause(r minio.ErrorResponse) string {
 			return fmt.Sprintf("the bucket is in the region %.64q: correct the region, and the endpoint if it names one", r.Region)
 		}
 		return fmt.Sprintf("the region %q or the endpoint is wrong for this bucket", cmp.Or(s.config.Region, s.config.endpointRegion(), "us-east-1"))
-	case strings.Contains(r.Code, "QuotaExceeded"), r.Code == "XMinioStorageFull", says("quota") && r.StatusCode != http.StatusTooManyRequests:
+	case strings.Contains(r.Code, "QuotaExceeded"), r.Code == "XMinioStorageFull", says("cap exceeded"),
+		says("quota") && r.StatusCode != http.StatusTooManyRequests:
 		return "the bucket or its owner has used up a quota, or the server is full: raise the quota, or free some space"
 	case r.StatusCode == http.StatusForbidden && !s.config.hasKeys() && !s.config.IAMRole:
 		return "access is denied, and no credentials are set: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or the equivalent configuration keys"
