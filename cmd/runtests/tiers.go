@@ -27,7 +27,7 @@ const (
 )
 
 // ciFolders matches the packages whose quick tests run for every change.
-var ciFolders = regexp.MustCompile(`^(storage|cluster|ingest|querier|ruler|cmd/internal|cmd/barograph/(access|config|container|export|internal|problems))(/|$)`)
+var ciFolders = regexp.MustCompile(`^(storage|cluster|ingest|querier|ruler|cmd/internal|cmd/barograph/(access|config|container|export|internal|problems|webconfig))(/|$)`)
 
 // ciTests run for every change too. With `make check test`, they have to end within 20 minutes
 // on two cores, and within 35 if nothing is compiled yet.
@@ -46,6 +46,7 @@ var ciTests = []choice{
 	{dir: "ruler/alertmanager", tests: "TestVariantsOfRouting"},
 
 	{dir: e2eDir, tests: "TestFixturesOfReleases|TestReleasedData|TestReleasedCluster|TestKillUnderLoad|TestRescueSnapshotIsImportedByItsCommand"},
+	{dir: e2eDir, tests: "TestTLSOnEveryPortUnderLoadFromPrometheus"},
 	{dir: e2eDir, tests: "TestRollbackToPreviousRelease|TestQueriesAcrossReleases", subtests: "0.7.0"},
 
 	{dir: "storage/head", tests: quick, mode: race},
