@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus/testutil"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
 
 const samplesPerPart = 3
@@ -132,7 +132,7 @@ func TestThoseThatFitStillHit(t *testing.T) {
 }
 
 func TestEviction(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		all := func(PartID) bool { return true }
 		s := newStore(t, 100, 1<<30)
 		s.selectParts("a", 1, 10, nil)
@@ -156,7 +156,7 @@ func TestEviction(t *testing.T) {
 }
 
 func TestIdleSummariesMakeRoom(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		s := newStore(t, 100, 100<<10)
 		s.selectParts("once", 1, 40, nil)
 		s.selectParts("rule", 1, 5, nil)

@@ -1,6 +1,7 @@
 package webconfig
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"net"
@@ -108,7 +109,7 @@ func (cs *connections) doubtful(settings *tlsSettings, now time.Time) map[*conn]
 }
 
 // disconnectWithdrawn closes the connections of clients that could not connect again with the same certificate.
-func (s *Store) disconnectWithdrawn() {
+func (s *Store) disconnectWithdrawn(ctx context.Context) {
 	settings, now := s.state.Load().tls, s.opts.Clock.Now()
 	for c, a := range s.conns.doubtful(settings, now) {
 		until, err := settings.reverify(a.certs, a.settings, now)
@@ -117,7 +118,8 @@ func (s *Store) disconnectWithdrawn() {
 			continue
 		}
 		s.metrics.withdrawn.Inc()
-		s.log.warn(s.log.withdrawals, "Closed a connection because its client must authenticate again", "client", c.RemoteAddr(), "reason", err)
+		s.opts.Logger.Log(ctx, levelWithin(s.log.withdrawals), "Closed a connection because its client must authenticate again",
+			"client", c.RemoteAddr(), "reason", err)
 		_ = c.Close() // The client is gone in any case.
 	}
 }

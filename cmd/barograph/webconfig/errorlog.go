@@ -1,6 +1,7 @@
 package webconfig
 
 import (
+	"context"
 	"log/slog"
 	"strings"
 	"time"
@@ -27,28 +28,27 @@ func newErrorLog(logger *slog.Logger, m *metrics) *errorLog {
 
 // Write takes one message.
 func (l *errorLog) Write(p []byte) (int, error) {
-	message := strings.TrimSpace(string(p))
+	ctx, message := context.Background(), strings.TrimSpace(string(p))
 	failure, isHandshake := strings.CutPrefix(message, "http: TLS handshake error from ")
 	client, reason, _ := strings.Cut(failure, ": ")
 	switch {
 	case strings.HasPrefix(message, "http: panic serving ") || strings.HasPrefix(message, "http2: panic serving "):
 		l.logger.Error("An HTTP request ended in a panic; please report this", "panic", message)
 	case isHandshake && reason == errPlainHTTP.Error():
-		l.warn(l.plainHTTP, "Rejected a plain HTTP request, because the port serves HTTPS", "client", client)
+		l.logger.Log(ctx, levelWithin(l.plainHTTP), "Rejected a plain HTTP request, because the port serves HTTPS", "client", client)
 	case isHandshake && reason != errNoHandshake.Error():
 		l.metrics.failedHandshakes.Inc()
-		l.warn(l.handshakes, "A TLS handshake failed", "client", client, "err", reason)
+		l.logger.Log(ctx, levelWithin(l.handshakes), "A TLS handshake failed", "client", client, "err", reason)
 	default:
-		l.logger.Debug(message)
+		l.logger.Debug("The HTTP server reported an error", "err", message)
 	}
 	return len(p), nil
 }
 
-// warn logs a warning, or a debug message once the limiter is exhausted.
-func (l *errorLog) warn(limiter *rate.Limiter, message string, args ...any) {
+// levelWithin returns the level of a warning, which is only for debugging once the limiter is exhausted.
+func levelWithin(limiter *rate.Limiter) slog.Level {
 	if limiter.Allow() {
-		l.logger.Warn(message, args...)
-	} else {
-		l.logger.Debug(message, args...)
+		return slog.LevelWarn
 	}
+	return slog.LevelDebug
 }

@@ -128,7 +128,7 @@ func (s *Store) Close() {
 func (s *Store) Run(ctx context.Context) {
 	for s.copy != nil && backoff.Sleep(ctx, checkInterval) {
 		s.reloadIf(func(seen *sources) bool { return seen.changed() || errors.Is(s.state.Load().err, errNotYetValid) })
-		s.disconnectWithdrawn()
+		s.disconnectWithdrawn(ctx)
 	}
 }
 
