@@ -174,14 +174,16 @@ func (s *Summary) addToSum(values []float64) {
 // AddChunk adds all samples of a chunk of floats that is not downsampled. It decodes only what the kind needs.
 func (s *Summary) AddChunk(c Chunk) (err error) {
 	if c.Enc == Decimal {
-		if added, err := s.addDecimal(c); added || err != nil {
-			return err
-		}
+		return s.addDecimal(c)
 	}
+	if s.times, s.values, err = Decode(s.times[:0], s.values[:0], c); err == nil {
+		s.addUnmarked()
+	}
+	return err
+}
 
-	if s.times, s.values, err = Decode(s.times[:0], s.values[:0], c); err != nil {
-		return err
-	}
+// addUnmarked adds the decoded samples, except for stale markers.
+func (s *Summary) addUnmarked() {
 	kept := 0
 	for i, v := range s.values {
 		if !isMark(v) {
@@ -192,13 +194,12 @@ func (s *Summary) AddChunk(c Chunk) (err error) {
 	if kept > 0 {
 		s.AddSamples(s.times[0], s.times[kept-1], s.values[:kept])
 	}
-	return nil
 }
 
-// addDecimal adds a chunk without decoding its timestamps. It adds nothing if the chunk has a stale marker.
-func (s *Summary) addDecimal(c Chunk) (added bool, err error) {
+// addDecimal decodes the timestamps of a chunk only if it has a stale marker.
+func (s *Summary) addDecimal(c Chunk) (err error) {
 	if err := c.checkDecimal(); err != nil {
-		return false, err
+		return err
 	}
 	s.values = slices.Grow(s.values[:0], c.Samples)[:c.Samples]
 	hasNoMarkers := c.HasNumbersOnly()
@@ -207,24 +208,27 @@ func (s *Summary) addDecimal(c Chunk) (added bool, err error) {
 		rising := false
 		if s.kind != series.SummarizeCount {
 			if rising, err = s.pickEnds(c); err != nil {
-				return false, err
+				return err
 			}
 		}
 		if rising || s.kind != series.SummarizeCounter {
 			s.AddSamples(c.MinT, c.MaxT, []float64{s.values[0], s.values[c.Samples-1]})
 			s.window.Count += int32(c.Samples - 2)
-			return true, nil
+			return nil
 		}
 	}
 
 	if _, err := Values(s.values, c, nil, 0); err != nil {
-		return false, err
+		return err
 	}
-	if !hasNoMarkers && slices.ContainsFunc(s.values, isMark) {
-		return false, nil
+	if hasNoMarkers || !slices.ContainsFunc(s.values, isMark) {
+		s.AddSamples(c.MinT, c.MaxT, s.values)
+		return nil
 	}
-	s.AddSamples(c.MinT, c.MaxT, s.values)
-	return true, nil
+	if s.times, err = Timestamps(s.times[:0], c); err == nil {
+		s.addUnmarked()
+	}
+	return err
 }
 
 // pickEnds decodes the first and the last value of a chunk, and reports whether its values never fall.
