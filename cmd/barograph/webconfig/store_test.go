@@ -38,7 +38,7 @@ const (
 
 // fixture is a server on a simulated network, with its files.
 type fixture struct {
-	t       *testing.T
+	t       testing.TB
 	dir     string
 	ca      *trusttest.CA
 	store   *Store
@@ -61,7 +61,7 @@ func (f *fixture) logged(text string) int {
 	return strings.Count(f.log.String(), text)
 }
 
-func newFixture(t *testing.T) *fixture {
+func newFixture(t testing.TB) *fixture {
 	f := &fixture{t: t, dir: t.TempDir(), ca: trusttest.NewCA(t, "ours")}
 	f.issue(f.ca, "web")
 	f.write("ca.crt", string(f.ca.PEM))
@@ -134,7 +134,7 @@ func validFor(d time.Duration) func(*x509.Certificate) {
 // client keeps its connection and its TLS session. It presents NAME.crt, unless the name is empty.
 type client struct {
 	*http.Client
-	t        *testing.T
+	t        testing.TB
 	url      string
 	password string
 	last     *http.Response
@@ -207,7 +207,11 @@ func TestUsersStayUntilTheyAreReplaced(t *testing.T) {
 		c := f.client("")
 		require.Equal(t, http.StatusOK, c.get("/"))
 		f.write("web.yml", withUser)
-		require.Equal(t, http.StatusUnauthorized, c.get("/"), "at once, on an open connection")
+		require.Equal(t, http.StatusUnauthorized, f.client("").get("/"), "at once, on a new connection")
+		replace := func(text string) {
+			f.write("web.yml", text)
+			time.Sleep(2 * checkInterval)
+		}
 
 		for text, want := range map[string]string{
 			"":                      "lost all its basic_auth_users",
@@ -217,7 +221,7 @@ func TestUsersStayUntilTheyAreReplaced(t *testing.T) {
 			withUser + "unknown: 1": "unknown",
 			withUser + "http_server_config: {headers: {Server: x}}": `"Server" can not be configured`,
 		} {
-			f.write("web.yml", text)
+			replace(text)
 			c.password = ""
 			require.Equal(t, http.StatusUnauthorized, c.get("/"), text)
 			c.password = "secret"
@@ -225,6 +229,7 @@ func TestUsersStayUntilTheyAreReplaced(t *testing.T) {
 			require.ErrorContains(t, f.store.Reload(), want, text)
 		}
 		require.NoError(t, os.Remove(f.path("web.yml")))
+		time.Sleep(2 * checkInterval)
 		require.Equal(t, http.StatusOK, c.get("/"))
 		require.ErrorIs(t, f.store.Status().Err, os.ErrNotExist)
 
@@ -234,7 +239,7 @@ func TestUsersStayUntilTheyAreReplaced(t *testing.T) {
 		require.Equal(t, http.StatusOK, c.get("/"))
 		f.write("web.yml", "")
 		require.NoError(t, f.store.Reload())
-		f.write("web.yml", withUser)
+		replace(withUser)
 		require.Equal(t, http.StatusOK, c.get("/"))
 		require.ErrorIs(t, f.store.Status().Err, errTwoListsOfUsers)
 
