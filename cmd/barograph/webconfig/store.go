@@ -2,7 +2,6 @@ package webconfig
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"sync"
@@ -127,7 +126,8 @@ func (s *Store) Close() {
 // Run follows changes of the files, and disconnects clients that have lost their access, until ctx ends.
 func (s *Store) Run(ctx context.Context) {
 	for s.copy != nil && backoff.Sleep(ctx, checkInterval) {
-		s.reloadIf(func(seen *sources) bool { return seen.changed() || errors.Is(s.state.Load().err, errNotYetValid) })
+		// An error may end by itself: a certificate becomes valid, or file descriptors become free.
+		s.reloadIf(func(seen *sources) bool { return s.state.Load().err != nil || seen.changed() })
 		s.disconnectWithdrawn(ctx)
 	}
 }
