@@ -12,6 +12,10 @@ export interface Caller {
 
 export function describeCaller(q: Caller): string {
   const origin = q.rule ? 'rule evaluation' : q.for ? `on behalf of node ${q.for}` : q.client
-  const grafana = [q.grafanaRule && `Grafana rule ${q.grafanaRule}`, q.dashboard && `dashboard ${q.dashboard}`, q.panel && `panel ${q.panel}`]
+  const grafana = [
+    q.grafanaRule && `Grafana rule ${q.grafanaRule}`,
+    q.dashboard && `dashboard ${q.dashboard}`,
+    q.panel && `panel ${q.panel}`,
+  ]
   return [q.user, q.person, ...grafana, origin].filter(Boolean).join(', ')
 }
