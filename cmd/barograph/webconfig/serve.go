@@ -11,34 +11,33 @@ import (
 	"github.com/prometheus/exporter-toolkit/web"
 )
 
-// Serve is like srv.Serve, with the web configuration. It sets the error log of srv and wraps its handler, so each listener needs a
+// Serve is like srv.Serve, with the web configuration. It sets the error log and base context of srv and wraps its handler, so each listener needs a
 // server of its own.
 func (s *Store) Serve(l net.Listener, srv *http.Server) error {
 	srv.ErrorLog = log.New(s.log, "", 0)
 	logger, path := s.opts.Logger, ""
-	switch {
-	case s.TLS():
-		l, path = &tlsListener{Listener: l, store: s}, s.copy.Path()
+	if s.copy != nil {
+		path = s.copy.Path()
+
+		// This hook runs after the toolkit has wrapped the handler, and before the first connection is accepted.
+		srv.BaseContext = func(net.Listener) context.Context {
+			srv.Handler = s.refreshBefore(srv.Handler)
+			return context.Background()
+		}
+	}
+	if s.TLS() {
+		l = &tlsListener{Listener: l, store: s}
 		logger = slog.New(tlsEnabled{logger.Handler()})
-	case s.copy != nil:
-		l, path = &plainListener{Listener: l, store: s}, s.copy.Path()
 	}
 	return web.Serve(l, srv, &web.FlagConfig{WebConfigFile: &path}, logger)
 }
 
-// plainListener lets a change of the file apply to the next connection.
-type plainListener struct {
-	net.Listener
-	store *Store
-}
-
-// Accept implements net.Listener.
-func (l *plainListener) Accept() (net.Conn, error) {
-	c, err := l.Listener.Accept()
-	if err == nil {
-		l.store.reloadIf((*sources).mainTouched)
-	}
-	return c, err
+// refreshBefore lets a change of the file apply to the next request, also on an open connection.
+func (s *Store) refreshBefore(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		s.reloadIf((*sources).mainTouched)
+		next.ServeHTTP(w, r)
+	})
 }
 
 // tlsListener terminates TLS. The HTTP server performs each handshake, in the goroutine of its connection.

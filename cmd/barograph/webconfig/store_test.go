@@ -207,11 +207,7 @@ func TestUsersStayUntilTheyAreReplaced(t *testing.T) {
 		c := f.client("")
 		require.Equal(t, http.StatusOK, c.get("/"))
 		f.write("web.yml", withUser)
-		require.Equal(t, http.StatusUnauthorized, f.client("").get("/"), "at once, on a new connection")
-		replace := func(text string) {
-			f.write("web.yml", text)
-			time.Sleep(2 * checkInterval)
-		}
+		require.Equal(t, http.StatusUnauthorized, c.get("/"), "at once, on an open connection")
 
 		for text, want := range map[string]string{
 			"":                      "lost all its basic_auth_users",
@@ -221,7 +217,7 @@ func TestUsersStayUntilTheyAreReplaced(t *testing.T) {
 			withUser + "unknown: 1": "unknown",
 			withUser + "http_server_config: {headers: {Server: x}}": `"Server" can not be configured`,
 		} {
-			replace(text)
+			f.write("web.yml", text)
 			c.password = ""
 			require.Equal(t, http.StatusUnauthorized, c.get("/"), text)
 			c.password = "secret"
@@ -229,7 +225,6 @@ func TestUsersStayUntilTheyAreReplaced(t *testing.T) {
 			require.ErrorContains(t, f.store.Reload(), want, text)
 		}
 		require.NoError(t, os.Remove(f.path("web.yml")))
-		time.Sleep(2 * checkInterval)
 		require.Equal(t, http.StatusOK, c.get("/"))
 		require.ErrorIs(t, f.store.Status().Err, os.ErrNotExist)
 
@@ -239,7 +234,7 @@ func TestUsersStayUntilTheyAreReplaced(t *testing.T) {
 		require.Equal(t, http.StatusOK, c.get("/"))
 		f.write("web.yml", "")
 		require.NoError(t, f.store.Reload())
-		replace(withUser)
+		f.write("web.yml", withUser)
 		require.Equal(t, http.StatusOK, c.get("/"))
 		require.ErrorIs(t, f.store.Status().Err, errTwoListsOfUsers)
 
