@@ -26,7 +26,7 @@ func (db *DB) loadGeneration() (outdated bool) {
 	return isKnown && inside < outside
 }
 
-// advanceGeneration begins a new generation if one is due. After an error, the next maintenance tries again.
+// advanceGeneration begins a new generation if one is due, and records the size of the manifest. After an error, the next maintenance tries again.
 func (db *DB) advanceGeneration() {
 	if !db.generation.due {
 		return
@@ -37,8 +37,11 @@ func (db *DB) advanceGeneration() {
 	if err == nil {
 		err = writeSideFile(db.opts.FS, db.path(generationFile), db.generation.number)
 	}
+	if err == nil {
+		err = recordManifest(db.opts.FS, db.path(storeDir))
+	}
 	db.generation.due = err != nil
-	if !lacksSpace(err) { // A full disk is reported elsewhere.
+	if !lacksSpace(err) && !errors.Is(err, errNewManifest) { // A full disk is reported elsewhere.
 		db.background("save the generation of the store", err)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"os"
 	"strconv"
 	"strings"
 
@@ -23,7 +24,7 @@ const maxManifestBytes = 256 << 20
 // file, as after a power loss, and deletes all tables that are not listed before it: one flipped bit would cost everything
 // since then. But each record is synced before the next is written, so after a power loss no valid record follows an invalid
 // one. If one does, the manifest is corrupt, and opening the store would make it worse. The same applies if a record is
-// valid except for one bit, if the file has shrunk since the store was closed, and if there are tables but no marker that
+// valid except for one bit, if the file lacks bytes that had been synced, and if there are tables but no marker that
 // names their manifest.
 //
 // It returns the number of invalid bytes at the end: records that were never acknowledged, unless the disk has lost synced
@@ -41,7 +42,8 @@ func checkManifest(fs vfs.FS, dir string) (torn int64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	if number, size := closedManifest(fs, dir); number == manifestNumber(name) && len(b) < size {
+	number, size := recordedManifest(fs, dir)
+	if number == manifestNumber(name) && len(b) < size {
 		return 0, fmt.Errorf("%w: %s has only %d of its %d bytes", errManifest, path, len(b), size)
 	}
 	whole, bad := wholeRecords(b)
@@ -51,29 +53,49 @@ func checkManifest(fs vfs.FS, dir string) (torn int64, err error) {
 	if flippedBit(b, bad) {
 		return 0, fmt.Errorf("%w: %s: a bit has flipped in the chunk at offset %d", errManifest, path, bad)
 	}
+
+	// The first record is synced before the marker names the file. A snapshot from before 0.8.0 has no sizeFile, but it has only
+	// whole records.
+	_, err = fs.Stat(fs.PathJoin(dir, madeFile))
+	isOldSnapshot := err == nil && size == 0
+	if whole == 0 || whole < len(b) && isOldSnapshot {
+		return 0, fmt.Errorf("%w: %s is cut short", errManifest, path)
+	}
 	return int64(len(b) - whole), nil
 }
 
-// closedFile has the number of the manifest in its upper 32 bits, and its size in the lower ones, from when the store was last closed
-// or was copied for a snapshot. A manifest that was cut short later would otherwise look like one after a power loss.
-const closedFile = "closed"
+// sizeFile has the number of the manifest in its upper 32 bits, and its size in the lower ones, from when the store last got samples,
+// was closed, or was copied for a snapshot. A manifest that was cut short later would otherwise look like one after a power loss.
+const sizeFile = "manifest-size"
 
-// recordManifest writes closedFile for a store that is not open.
+// errNewManifest means that Pebble has replaced the manifest after its marker was read.
+var errNewManifest = errors.New("the store has just begun a new manifest")
+
+// recordManifest writes sizeFile. The store may be open.
 func recordManifest(fs vfs.FS, dir string) error {
 	name, err := atomicfs.ReadMarker(fs, dir, "manifest")
 	if err != nil {
 		return err
 	}
-	info, err := fs.Stat(fs.PathJoin(dir, name))
+	manifest, err := fs.Open(fs.PathJoin(dir, name))
+	if errors.Is(err, os.ErrNotExist) {
+		return errNewManifest
+	}
 	if err != nil {
 		return err
 	}
-	return writeSideFile(fs, fs.PathJoin(dir, closedFile), uint64(manifestNumber(name))<<32|uint64(info.Size()))
+
+	// Pebble may be in the middle of a record, which a power loss could otherwise take away.
+	info, err := manifest.Stat()
+	if err := errors.Join(err, manifest.Sync(), manifest.Close()); err != nil {
+		return err
+	}
+	return writeSideFile(fs, fs.PathJoin(dir, sizeFile), uint64(manifestNumber(name))<<32|uint64(info.Size()))
 }
 
-// closedManifest returns the contents of closedFile. The size is zero if that is missing or corrupt.
-func closedManifest(fs vfs.FS, dir string) (number uint32, size int) {
-	both, _ := readSideFile(fs, fs.PathJoin(dir, closedFile))
+// recordedManifest returns the contents of sizeFile. The size is zero if that is missing or corrupt.
+func recordedManifest(fs vfs.FS, dir string) (number uint32, size int) {
+	both, _ := readSideFile(fs, fs.PathJoin(dir, sizeFile))
 	return uint32(both >> 32), int(uint32(both))
 }
 

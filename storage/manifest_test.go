@@ -2,12 +2,16 @@ package storage
 
 import (
 	"bytes"
+	"errors"
 	"math/rand/v2"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/record"
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/crashfs"
 )
 
 // manifestOf returns a manifest with records of these sizes, as Pebble writes it, and the position where each ends.
@@ -81,25 +85,80 @@ func TestDamagedManifest(t *testing.T) {
 	require.Equal(t, want, readAll(t, again.DB))
 }
 
-func TestTruncatedManifestOfAClosedStore(t *testing.T) {
+func TestTruncatedManifest(t *testing.T) {
 	mem := vfs.NewMem()
 	db := run(t, mem, Options{Retention: century})
 	fill(t, db.DB, 3)
 	snapshot, err := db.Snapshot(t.Context(), false)
 	require.NoError(t, err)
+	crashed := filesOf(t, mem, "data")
 	db.stop()
 
-	for _, dir := range []string{"data", "data/snapshots/" + snapshot} {
-		files := filesOf(t, mem, "data")
-		path := dir + "/store/MANIFEST-000001"
-		whole := files[path]
-		endOfARecord, _ := wholeRecords(whole[:len(whole)/2])
-		for _, size := range []int{len(whole) - 1, len(whole) / 2, endOfARecord} {
-			files[path] = whole[:size]
-			disk := diskOf(t, files)
-			_, err := Open(dir, Options{FS: disk})
-			require.ErrorIs(t, err, errManifest)
-			require.Equal(t, filesOf(t, diskOf(t, files), dir+"/store"), filesOf(t, disk, dir+"/store"))
+	snapshotDir := "data/snapshots/" + snapshot
+	oldSnapshot := filesOf(t, mem, "data")
+	require.Contains(t, oldSnapshot, snapshotDir+"/store/"+sizeFile)
+	delete(oldSnapshot, snapshotDir+"/store/"+sizeFile)
+
+	for name, c := range map[string]struct {
+		files map[string][]byte
+		dir   string
+		// hasNoSize is set if a cut between two records cannot be noticed.
+		hasNoSize bool
+	}{
+		"closed store":      {files: filesOf(t, mem, "data"), dir: "data"},
+		"crashed store":     {files: crashed, dir: "data"},
+		"snapshot":          {files: filesOf(t, mem, "data"), dir: snapshotDir},
+		"snapshot of 0.7.0": {files: oldSnapshot, dir: snapshotDir, hasNoSize: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			path := c.dir + "/store/MANIFEST-000001"
+			whole := c.files[path]
+			endOfARecord, _ := wholeRecords(whole[:len(whole)/2])
+			sizes := []int{0, 1, endOfARecord + 1}
+			if !c.hasNoSize {
+				sizes = append(sizes, endOfARecord)
+			}
+			if name != "crashed store" { // Its last records may have come after the last flush.
+				sizes = append(sizes, len(whole)-1)
+			}
+
+			for _, size := range sizes {
+				c.files[path] = whole[:size]
+				disk := diskOf(t, c.files)
+				_, err := Open(c.dir, Options{FS: disk})
+				require.ErrorIs(t, err, errManifest, "with %d of %d bytes", size, len(whole))
+				require.Equal(t, filesOf(t, diskOf(t, c.files), c.dir+"/store"), filesOf(t, disk, c.dir+"/store"))
+			}
+		})
+	}
+}
+
+// Wherever the manifest of a crashed store ends, the store either has all samples, or refuses to open.
+func TestTruncatedManifestLosesNothingSilently(t *testing.T) {
+	disk := crashfs.New()
+	db := run(t, disk, durableOptions())
+	for minute := range int64(3) {
+		writeMinute(t, db, minute)
+		require.NoError(t, db.Flush(t.Context()))
+	}
+	_, err := db.Backfill(t.Context(), sampleOfMinute(4))
+	require.NoError(t, err)
+	db.maintain(time.Now().UnixMilli()) // It records the manifest of an import, and runs every few seconds.
+	want := readAll(t, db.DB)
+	files := filesOf(t, afterPowerLoss(disk), "data")
+
+	const path = "data/store/MANIFEST-000001"
+	whole := files[path]
+	for size := range len(whole) + 1 {
+		end, _ := wholeRecords(whole[:size])
+		if size > end+1 { // All cuts within one record are alike.
+			continue
 		}
+		files[path] = whole[:size]
+		_, err := checkManifest(diskOf(t, files), "data/store")
+		if size < len(whole) && errors.Is(err, errManifest) {
+			continue
+		}
+		require.Equal(t, want, readAll(t, run(t, diskOf(t, files), durableOptions()).DB), "with %d of %d bytes", size, len(whole))
 	}
 }

@@ -57,7 +57,7 @@ var dataDirStates = map[string]dataDirState{
 		},
 		{pattern: "store/generation", missing: lossIsReported},
 		{pattern: "generation"},
-		{pattern: "store/closed"},
+		{pattern: "store/manifest-size"},
 		{pattern: "build/"},
 		{pattern: "build/marker-retention"},
 		fileCase{pattern: "retention", change: changeDigitAfter(`"times":"`)}.
