@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/storage/chunk"
@@ -99,4 +100,47 @@ func TestBackfillCountsDisplacedHistogramsOfDeltas(t *testing.T) {
 
 	require.Zero(t, displacedBy(t, withHole, withHole))
 	require.EqualValues(t, holeEnd-holeStart, displacedBy(t, withHole, encoded(t, ls, all[holeStart:holeEnd], 0)))
+}
+
+// Samples that are written one by one meet the windows only when their day is downsampled again.
+func TestDownsamplingCountsDisplacedSamples(t *testing.T) {
+	const holeStart, holeEnd, holeLength = 4, 12, 8
+	all := twoWindows()[:samplesInWindow]
+	hole, withHole := all[holeStart:holeEnd], slices.Concat(all[:holeStart], all[holeEnd:])
+	shifted := slices.Clone(hole)
+	for i := range shifted {
+		shifted[i].T += displacedInterval * holeLength / 2
+		shifted[i].V = -1
+	}
+
+	for name, c := range map[string]struct {
+		window, late       []series.Sample
+		ignored, displaced int
+	}{
+		"repeat":                      {all, all, samplesInWindow, 0},
+		"repeat of the beginning":     {all, all[:holeEnd], holeEnd, 0},
+		"next to the window":          {all[:holeEnd], all[holeEnd:], 0, 0},
+		"all samples of the window":   {withHole, all, len(withHole), 0},
+		"hole":                        {withHole, hole, holeLength, holeLength},
+		"across the window's start":   {all[holeStart:], all[:holeEnd], holeEnd, holeEnd},
+		"denser, with other extremes": {shifted, all, holeLength, holeLength},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var folded SealInfo
+			opts := dueBy(december)
+			opts.Events.Folded = func(info SealInfo) { folded = info }
+			db := run(t, vfs.NewMem(), opts).DB
+
+			for _, samples := range [][]series.Sample{c.window, c.late} {
+				refs := define(t, db, 1)
+				for _, s := range samples {
+					put(t, db, row(refs, s.T, s.V))
+				}
+				require.NoError(t, db.Flush(t.Context()))
+				require.NoError(t, db.Downsample(t.Context()))
+			}
+			require.EqualValues(t, c.ignored, folded.Ignored)
+			require.EqualValues(t, c.displaced, folded.Displaced)
+		})
+	}
 }

@@ -371,7 +371,7 @@ func (db *DB) downsample(ctx context.Context, job downsampleJob) error {
 	if err == nil {
 		folded, err = db.rewrite(ctx, rewriteJob{
 			inputs: old, as: keys.Part{Tier: tier, Start: job.start}, spare: storeMargin,
-			finish: db.downsampleTo(job.width, &info.Ignored), changed: rewritten,
+			finish: countingGivenUp(db.downsampleTo(job.width, &info.Ignored), job.width, &info.Displaced), changed: rewritten,
 		})
 	}
 	if err != nil {

@@ -2,6 +2,7 @@ package storage
 
 import (
 	"slices"
+	"sync/atomic"
 
 	"github.com/prometheus/prometheus/model/value"
 
@@ -53,4 +54,18 @@ func floatSamples(chunks []chunk.Chunk) (n int64, err error) {
 		}
 	}
 	return n, nil
+}
+
+// countingGivenUp returns a finisher that adds to givenUp the samples that finish leaves out, unless they look like a repeat.
+func countingGivenUp(finish finisher, width int64, givenUp *int64) finisher {
+	return func(s chunk.Series) (out, days []chunk.Chunk, err error) {
+		if out, days, err = finish(s); err != nil {
+			return nil, nil, err
+		}
+		n, err := chunk.GivenUp(s.Chunks, out, width)
+		if n > 0 {
+			atomic.AddInt64(givenUp, n)
+		}
+		return out, days, err
+	}
 }

@@ -25,6 +25,7 @@ type metrics struct {
 	foldTime     prometheus.Histogram
 	foldedBytes  *prometheus.CounterVec
 	ignored      prometheus.Counter
+	displaced    prometheus.Counter
 	mergeWait    prometheus.Counter
 	abandoned    *prometheus.CounterVec
 	failures     *prometheus.CounterVec
@@ -111,6 +112,10 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 			Name: "barograph_storage_downsampling_ignored_samples_total",
 			Help: "Samples left out by downsampling because they overlap a window with at least as many samples, including resent ones.",
 		}),
+		displaced: f.NewCounter(prometheus.CounterOpts{
+			Name: "barograph_storage_downsampling_displaced_samples_total",
+			Help: "Samples left out by downsampling because they overlap a window, and that do not look like a repeat of its samples.",
+		}),
 		dropped: f.NewCounter(prometheus.CounterOpts{
 			Name: "barograph_storage_dropped_shards_total",
 			Help: "Shards dropped because other nodes hold them.",
@@ -152,6 +157,7 @@ func (m *metrics) sealed(i SealInfo) {
 func (m *metrics) folded(i SealInfo) {
 	m.folds.Inc()
 	m.ignored.Add(float64(i.Ignored))
+	m.displaced.Add(float64(i.Displaced))
 	m.foldTime.Observe(i.Duration.Seconds())
 	m.foldedBytes.WithLabelValues("in").Add(float64(i.BytesIn))
 	m.foldedBytes.WithLabelValues("out").Add(float64(i.BytesOut))

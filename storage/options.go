@@ -167,6 +167,8 @@ type SealInfo struct {
 	Duration          time.Duration
 	// Ignored is the number of samples that folding left out, because a window with more samples covers their time.
 	Ignored int64
+	// Displaced is the number of those that do not look like a repeat of that window.
+	Displaced int64
 }
 
 // EnsureDefaults replaces zero values.

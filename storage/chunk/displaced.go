@@ -67,9 +67,7 @@ func (h *held) includes(o held) bool {
 	// A copy may end in the middle of a window. If the window has no hole at the interval of their samples, they cannot fill one.
 	interval := float64(o.last-o.first) / float64(o.count-1)
 	hasNoHole := math.Round(float64(h.last-h.first)/interval)+1 == float64(h.count)
-	margin := roundingTolerance * magnitude
-	exceedsExtremes := theirs.least < ours.least-margin || theirs.most > ours.most+margin
-	return (sameFirst || sameLast) && hasNoHole && !exceedsExtremes
+	return (sameFirst || sameLast) && hasNoHole && !h.isExceededBy(o)
 }
 
 // nearlyEqual compares two values that have been computed from numbers of some magnitude.
@@ -94,10 +92,11 @@ func displacedDeltas(bySum map[Interval]containedDeltas) (n int64) {
 	return n
 }
 
+func isWindows(c Chunk) bool { return c.Enc == Windows }
+
 // DisplacedAmong is Comparison.Displaced for the chunks of one copy, whose windows may overlap its other samples. They must be sorted
 // by MinT.
 func DisplacedAmong(chunks []Chunk) (int64, error) {
-	isWindows := func(c Chunk) bool { return c.Enc == Windows }
 	if !slices.ContainsFunc(chunks, isWindows) || !AnyOverlap(chunks) {
 		return 0, nil
 	}
@@ -123,4 +122,61 @@ func DisplacedAmong(chunks []Chunk) (int64, error) {
 		displaced += most
 	}
 	return displaced, nil
+}
+
+// GivenUp returns how many floats of in, which is sorted by MinT, are missing from its downsampled form out. It leaves out those that
+// look like a repeat of the window that was kept.
+func GivenUp(in, out []Chunk, width int64) (int64, error) {
+	if !slices.ContainsFunc(in, isWindows) || !AnyOverlap(in) {
+		return 0, nil
+	}
+	kept, err := heldWindows(out, width)
+	if err != nil {
+		return 0, err
+	}
+	samples, err := heldWindows(slices.DeleteFunc(slices.Clone(in), isWindows), width)
+	if err != nil {
+		return 0, err
+	}
+	windows, err := windowsIn(nil, in)
+	if err != nil {
+		return 0, err
+	}
+
+	arrived := map[Interval]int64{}
+	doubted := map[Interval]int64{} // the number of samples that each has kept
+	compare := func(piece held, isRepeat func(*held, held) bool) {
+		window, h := heldAt(kept, piece.latest, width)
+		arrived[window] += piece.count
+		if !isRepeat(&h, piece) {
+			doubted[window] = h.count
+		}
+	}
+	for _, piece := range samples {
+		compare(piece, (*held).includes)
+	}
+	for i := range windows {
+		compare(heldWindow(&windows[i], width), (*held).mayInclude)
+	}
+
+	var givenUp int64
+	for window, count := range doubted {
+		givenUp += max(arrived[window]-count, 0)
+	}
+	return givenUp, nil
+}
+
+// mayInclude is like includes, but in doubt the other samples are among those of the window. That suits a window with holes, which
+// a repair or an import has replaced.
+func (h *held) mayInclude(o held) bool {
+	if o.count == 0 || o.count == h.count {
+		return h.includes(o)
+	}
+	return o.first >= h.first && o.last <= h.last && !h.isExceededBy(o)
+}
+
+// isExceededBy reports whether other samples have a value beyond the extremes of the window.
+func (h *held) isExceededBy(o held) bool {
+	margin := roundingTolerance * max(math.Abs(h.values.least), math.Abs(h.values.most))
+	return o.values.least < h.values.least-margin || o.values.most > h.values.most+margin
 }

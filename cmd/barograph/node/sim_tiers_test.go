@@ -104,6 +104,7 @@ func (m *tiered) throughAllTiers() {
 		m.pass(n, 4*day)
 		m.requireWidth(n, late, 5*time.Minute)
 		require.Equal(m.t, samplesPerDay, n.running().metric("barograph_storage_downsampling_ignored_samples_total"))
+		require.Zero(m.t, n.running().metric("barograph_storage_downsampling_displaced_samples_total"))
 	}
 	m.nodes = all
 	m.start(all[2])

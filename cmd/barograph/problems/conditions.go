@@ -261,6 +261,12 @@ var describers = map[string]func(l *list, n *cluster.NodeStatus, s Condition) Pr
 		}
 		return p
 	},
+	"samples-displaced": func(_ *list, n *cluster.NodeStatus, _ Condition) Problem {
+		return Problem{
+			Text: n.Name + " has received samples that overlap its downsampled windows. It could keep only the samples or the window, whichever had more.",
+			Mend: "The node's log names the days. If both matter, delete that time of the series, and import all its sources in one command.",
+		}
+	},
 	"rules-slow": func(_ *list, n *cluster.NodeStatus, s Condition) Problem { // Text: the group
 		return Problem{
 			about: s.Text, Text: fmt.Sprintf("The rule group %s takes longer than its interval, so %s skips evaluations.", s.Text, n.Name),

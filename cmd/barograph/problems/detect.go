@@ -76,7 +76,7 @@ const (
 	recently = time.Minute
 	// lately is the same for rare events.
 	lately = 15 * time.Minute
-	// corruptionWindow is the same for corrupt files.
+	// corruptionWindow is the same for corrupt files, and for samples that were given up.
 	corruptionWindow = time.Hour
 	// outboxPercent is the percentage of the outbox in use at which a node reports outbox-fills.
 	outboxPercent = 75
@@ -169,6 +169,7 @@ func conditionsOf(now time.Time, c *nodeState) (conditions []cluster.HealthCondi
 	each("queries-refused", "querier_limit_hits_total", recently)
 	each("connections-refused", "http_connections_refused_total", recently)
 	each("deltas-omitted", "node_omitted_deltas_total", lately)
+	each("samples-displaced", "storage_downsampling_displaced_samples_total", corruptionWindow)
 	each("rules-slow", "rule_group_iterations_missed_total", lately)
 	for name, bytes := range c.hintBytes {
 		if share := 100 * bytes / c.maxHintBytes; share >= outboxPercent {

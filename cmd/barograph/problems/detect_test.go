@@ -59,6 +59,9 @@ func TestConditions(t *testing.T) {
 			c.metrics.increased[seriesKey{"limit_refused_total", "active_series"}] = now
 			c.metrics.increased[seriesKey{"ingest_rejected_samples_total", "too-many-series"}] = now
 		}, []cluster.HealthCondition{{ID: "limit-reached", Text: "active_series"}}},
+		{"displaced samples", func(c *nodeState) {
+			c.metrics.increased[seriesKey{name: "storage_downsampling_displaced_samples_total"}] = now.Add(-lately)
+		}, []cluster.HealthCondition{{ID: "samples-displaced"}}},
 		{"long ago", func(c *nodeState) {
 			c.metrics.increased[seriesKey{"limit_refused_total", "active_series"}] = now.Add(-recently)
 		}, nil},

@@ -37,7 +37,7 @@ var watchedMetrics = map[string]bool{
 	"outbox_given_up_bytes_total": true, "limit_refused_total": true, "ingest_rejected_samples_total": true, "querier_limit_hits_total": true,
 	"http_connections_refused_total": true, "rule_group_iterations_missed_total": true, "scrape_scrapes_total": true,
 	"notifications_errors_total": true, "notifications_sent_total": true, "notifications_unaddressed_total": true,
-	"node_omitted_deltas_total": true, "push_refused_total": true,
+	"node_omitted_deltas_total": true, "push_refused_total": true, "storage_downsampling_displaced_samples_total": true,
 }
 
 // read gathers the metrics again.

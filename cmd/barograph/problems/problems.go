@@ -253,6 +253,7 @@ var kinds = []kind{
 	{"connections-refused", Warning, 0, 0},
 	{queriesWait, Warning, time.Minute, 0},
 	{"deltas-omitted", Warning, 0, 0},
+	{"samples-displaced", Warning, 0, 0},
 	{"rules-slow", Warning, 0, 0},
 	{ruleFilesDiffer, Warning, 2 * time.Minute, 0},
 	{"rules-paused", Warning, 0, 0},
