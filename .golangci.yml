@@ -70,6 +70,10 @@ linters:
       - path: ^cmd/dist/dashboards/
         text: SA1019.*dashboardv2
         linters: [staticcheck]
+      # Nodes of earlier releases can decode only S2, and memory does not need a second codec.
+      - path: ^ingest/
+        text: SA1019.*s2\.Encode
+        linters: [staticcheck]
 
 formatters:
   enable:
