@@ -2,7 +2,6 @@ package storage
 
 import (
 	"bytes"
-	"errors"
 	"math/rand/v2"
 	"testing"
 	"time"
@@ -155,10 +154,15 @@ func TestTruncatedManifestLosesNothingSilently(t *testing.T) {
 			continue
 		}
 		files[path] = whole[:size]
-		_, err := checkManifest(diskOf(t, files), "data/store")
-		if size < len(whole) && errors.Is(err, errManifest) {
+		opts := durableOptions()
+		opts.FS = diskOf(t, files)
+		reopened, err := Open("data", opts)
+		if size < len(whole) && err != nil { // Pebble itself refuses a manifest that lists tables which a merge has removed.
+			require.Equal(t, filesOf(t, diskOf(t, files), "data/store"), filesOf(t, opts.FS, "data/store"), err)
 			continue
 		}
-		require.Equal(t, want, readAll(t, run(t, diskOf(t, files), durableOptions()).DB), "with %d of %d bytes", size, len(whole))
+		require.NoError(t, err)
+		require.Equal(t, want, readAll(t, reopened), "with %d of %d bytes", size, len(whole))
+		require.NoError(t, reopened.Close())
 	}
 }
