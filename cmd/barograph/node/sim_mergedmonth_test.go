@@ -3,6 +3,7 @@ package node
 import (
 	"fmt"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -107,7 +108,8 @@ func (m *moves) passAfterRestart(month series.Span, whileDown func()) {
 	state := fmt.Appendf(nil, `{"version":1,"compared":[{"first":%d,"last":%d,"at":%d}]}`, month.Mint/day, month.Maxt/day, compared)
 	for _, n := range m.nodes {
 		m.stop(n)
-		require.NoError(m.t, durable.Replace(n.mem, filepath.Join(n.cfg.Storage.Path, "repair.json"), state))
+		// With invariants, the simulated disk garbles the slice that it writes.
+		require.NoError(m.t, durable.Replace(n.mem, filepath.Join(n.cfg.Storage.Path, "repair.json"), slices.Clone(state)))
 	}
 	whileDown()
 
