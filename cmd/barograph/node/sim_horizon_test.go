@@ -44,10 +44,16 @@ func (m *simulation) fillTwoDays() time.Time {
 	return old
 }
 
+// limitToOneByte gives a stopped node a confirmed size limit under which it keeps only its newest part.
+func (m *simulation) limitToOneByte(n *simNode) {
+	m.configure(n, "retention: {size: 1B}")
+	require.NoError(m.t, n.cfg.Storage.RetentionConfirm.Set("1B"))
+}
+
 // dropOldDay restarts a node with a size limit, and calls check until the node has dropped all but its newest part.
 func (m *simulation) dropOldDay(n *simNode, check func()) {
 	m.stop(n)
-	m.configure(n, "retention: {size: 1B}")
+	m.limitToOneByte(n)
 	m.startServing(n)
 	require.True(m.t, m.eventually(time.Minute, func() bool {
 		check()

@@ -112,7 +112,7 @@ func (m *simulation) dayDroppedBesideAStoppedNode() {
 	m.awaitResponseWith(small, "/api/v1/query?query=pushed", `,"7"]`)
 	require.NoError(m.t, storageOf(small).Seal(m.t.Context()))
 	m.stop(small)
-	m.configure(small, "retention: {size: 1B}")
+	m.limitToOneByte(small)
 	m.startServing(small)
 	require.True(m.t, m.eventually(time.Minute, func() bool { return len(storageOf(small).Stats(0).Parts) == 1 }))
 

@@ -82,7 +82,7 @@ func (w *world) dropOldDay(nodes ...*node) {
 	for _, n := range nodes {
 		w.post(n, "/api/v1/admin/storage/seal", "")
 		w.stop(n)
-		n.Flags = append(n.Flags, "--storage.retention-size=1B")
+		n.Flags = append(n.Flags, "--storage.retention-size=1B", "--storage.retention-confirm=1B")
 		w.start(n)
 		w.settle()
 	}

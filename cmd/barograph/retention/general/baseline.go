@@ -42,7 +42,8 @@ func (s *situation) reconstruct(old record) record {
 
 	former, hasTime := s.in040()
 	r := record{Times: normalized(former.Times()), Size: former.Limit(), Overridden: s.ignoredBy040()}
-	if s.settings.SizeLacksUnit {
+	isBareSnapshot := s.fromSnapshot && s.trust == missing
+	if s.settings.SizeLacksUnit || isBareSnapshot {
 		r.Size = config.RetentionSize{}
 	}
 	if hasTime { // Otherwise the other nodes may know better.
@@ -53,7 +54,7 @@ func (s *situation) reconstruct(old record) record {
 	}
 
 	unknown := s.settings.Malformed != "" && s.trust == missing || s.hasOverdueData(r.Times)
-	if s.trust == damaged || !hasTime && unknown {
+	if s.trust == damaged || !hasTime && unknown || isBareSnapshot && s.hasOverdueData(r.Times) {
 		r.Times = unlimited
 	}
 	return r

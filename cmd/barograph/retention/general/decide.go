@@ -12,15 +12,20 @@ import (
 // Delay is how long a shorter time waits.
 const Delay = 24 * time.Hour
 
+// drasticFactor is how many times smaller than the previous limit, or than the data, a size has to be to look like a mistake.
+const drasticFactor = 10
+
 // situation is the input of a decision, besides the record.
 type situation struct {
 	// settings are the current ones, and atStart those that the node was started with.
 	settings, atStart config.RetentionSettings
 	trust             trust
 	// newData says that no release before 0.4.0 has created the data directory or the cluster.
-	newData   bool
-	data      storage.Extent
-	diskBytes int64 // 0 if unknown
+	newData bool
+	// fromSnapshot says that the store is that of a snapshot, so nothing suggests that these settings have applied to it.
+	fromSnapshot bool
+	data         storage.Extent
+	diskBytes    int64 // 0 if unknown
 
 	cluster string // its name; empty on a standalone node
 	placed  bool   // The node has its place in the cluster, so peers lists all other nodes.
@@ -39,7 +44,8 @@ type Status struct {
 	Recorded bool
 	// Pending is a shorter time that waits, or nil.
 	Pending *Pending
-	// Unconfirmed are the values that apply only when they are confirmed, because they were ignored or overridden before.
+	// Unconfirmed are the values that apply only when they are confirmed, because they were ignored or overridden before, or
+	// are drastically small.
 	Unconfirmed config.RetentionConfirmation
 	// BareSize is a size that is not applied because it lacks a unit, or 0.
 	BareSize config.Bytes
@@ -164,6 +170,9 @@ func (d *decision) decideSize() (wanted config.RetentionSize) {
 	limit := r.Size.On(d.diskBytes)
 	larger := wanted == config.RetentionSize{} || limit != 0 && wanted.On(d.diskBytes) >= limit
 	confirmed := set.Confirm.Size == wanted
+	// A size limit can't wait, since it is the remedy for a full disk. But a wrong unit must not cost the data.
+	bytes := wanted.On(d.diskBytes)
+	isDrastic := bytes != 0 && bytes < d.data.Bytes && bytes < max(limit, d.data.Bytes)/drasticFactor
 	switch {
 	case larger, wanted == r.Size:
 	case set.SizeLacksUnit && !confirmed:
@@ -172,7 +181,7 @@ func (d *decision) decideSize() (wanted config.RetentionSize) {
 	case wanted != d.atStart.Size.Winner.Value:
 		d.needsRestart = true
 		return wanted
-	case r.Overridden.has(e) && !confirmed:
+	case (r.Overridden.has(e) || isDrastic) && !confirmed:
 		d.status.Unconfirmed.Size = wanted
 		return wanted
 	}

@@ -91,13 +91,14 @@ const (
 
 func TestDecide(t *testing.T) {
 	for name, tc := range map[string]struct {
-		record     string
-		trust      trust
-		newData    bool
-		data       oldest
-		args, file string
-		reload     string // a file that replaces the first
-		want       string
+		record       string
+		trust        trust
+		newData      bool
+		fromSnapshot bool
+		data         oldest
+		args, file   string
+		reload       string // a file that replaces the first
+		want         string
 	}{
 		"new: default":                     {trust: missing, want: "30d"},
 		"new: our flag before our key":     {trust: missing, args: timeFlag + "7d", file: own("time: 1y, size: 1GB"), want: "1w or 1GiB"},
@@ -135,13 +136,18 @@ func TestDecide(t *testing.T) {
 		"first tier":                   {record: "30d", data: raw(31), args: timeFlag + "30d,5m:1y", want: "30d,5m:1y"},
 		"first tier: older windows":    {record: "30d", data: windows(400), args: timeFlag + "30d,5m:1y", want: "1y; 30d,5m:1y in 1d"},
 
-		"size: at once":            {record: "30d", data: raw(20), args: sizeFlag + "500B", want: "30d or 500B"},
-		"size: lifted by the flag": {record: "30d,1GB", args: sizeFlag + "0", file: own("size: 1GB"), want: "30d"},
-		"size: lifted by the key":  {record: "30d,80%", file: own("size: 0"), want: "30d"},
-		"size: blank":              {record: "30d,1GB", file: own("size: "), want: "30d or 1GiB; recorded"},
-		"size: no unit":            {record: "30d,1GB", file: own("size: 1048575"), want: "30d or 1GiB; no unit"},
-		"size: no unit, large":     {record: "30d", args: sizeFlag + "1048576", want: "30d or 1MiB"},
-		"size: no unit, confirmed": {record: "30d", args: sizeFlag + "500" + confirmFlag + "500", want: "30d or 500B"},
+		"size: at once":                {record: "30d", data: raw(20), args: sizeFlag + "1GB", want: "30d or 1GiB"},
+		"size: wrong unit":             {record: "30d,1TB", data: raw(20), args: sizeFlag + "2GB", want: "30d or 1TiB; confirm 2GiB"},
+		"size: smaller, and unreached": {record: "30d,1TB", data: raw(20), args: sizeFlag + "20GB", want: "30d or 20GiB"},
+		"size: most of the data":       {record: "30d", data: raw(20), args: sizeFlag + "1023MB", want: "30d; confirm 1023MiB"},
+		"size: small, confirmed":       {record: "30d", data: raw(20), args: sizeFlag + "500B" + confirmFlag + "500B", want: "30d or 500B"},
+		"size: lifted by the flag":     {record: "30d,1GB", args: sizeFlag + "0", file: own("size: 1GB"), want: "30d"},
+		"size: lifted by the key":      {record: "30d,80%", file: own("size: 0"), want: "30d"},
+		"size: blank":                  {record: "30d,1GB", file: own("size: "), want: "30d or 1GiB; recorded"},
+		"size: no unit":                {record: "30d,1GB", file: own("size: 1048575"), want: "30d or 1GiB; no unit"},
+		"size: no unit, large":         {record: "30d", args: sizeFlag + "1073741824", want: "30d or 1GiB"},
+		"size: no unit, at the bound":  {record: "30d", args: sizeFlag + "1048576", want: "30d; confirm 1MiB"},
+		"size: no unit, confirmed":     {record: "30d", args: sizeFlag + "500" + confirmFlag + "500", want: "30d or 500B"},
 
 		"reload: longer":         {record: "30d,1GB", reload: own("time: 1y, size: 2GB"), want: "1y or 2GiB"},
 		"reload: shorter":        {record: "1y", reload: own("time: 10d, size: 1GB"), want: "1y; restart for 10d or 1GiB"},
@@ -163,6 +169,10 @@ func TestDecide(t *testing.T) {
 		"upgrade: malformed, and flag": {trust: missing, data: raw(5), args: timeFlag + "1y", file: malformed, want: "1y; malformed"},
 		"snapshot with a size alone":   {trust: missing, data: raw(90), file: tsdb("size: 1GB"), want: "100y; confirm 1GiB"},
 
+		"snapshot: fits":               {trust: missing, fromSnapshot: true, data: raw(31), args: timeFlag + "30d" + sizeFlag + "1GB", want: "30d or 1GiB"},
+		"snapshot: wrong unit of time": {trust: missing, fromSnapshot: true, data: raw(50), args: timeFlag + "12m", want: "100y; 12m in 1d"},
+		"snapshot: wrong unit of size": {trust: missing, fromSnapshot: true, data: raw(5), args: sizeFlag + "1MB", want: "30d; confirm 1MiB"},
+
 		"damaged":                    {trust: damaged, data: raw(5), want: "100y; recorded"},
 		"damaged: with settings":     {trust: damaged, data: raw(90), args: timeFlag + "10d" + sizeFlag + "1GB", want: "100y or 1GiB; 10d in 1d"},
 		"stale: still fits":          {record: "1y,20GB", trust: stale, data: raw(90), want: "1y or 20GiB; recorded"},
@@ -172,7 +182,7 @@ func TestDecide(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := situationOf(t, tc.args, tc.file, tc.data)
-			s.trust, s.newData = tc.trust, tc.newData
+			s.trust, s.newData, s.fromSnapshot = tc.trust, tc.newData, tc.fromSnapshot
 			r, status := decide(recordOf(t, tc.record), s)
 			s.trust = current
 			if tc.reload != "" {

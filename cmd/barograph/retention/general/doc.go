@@ -12,7 +12,7 @@
 //	missing              the baseline stays
 //	longer or larger     at once, also at a reload
 //	a shorter time       at a start; after Delay if data would go, unless it is confirmed
-//	a smaller size       at a start; if it lacks a unit, only when it is confirmed
+//	a smaller size       at a start; if it lacks a unit or is drastically small, only when it is confirmed
 //	overridden before    only when it is confirmed, since the setting that overrode it may just be missing
 //
 // The wait counts the time that the node runs, on the monotonic clock. So a crash or a wrong date can only make it longer.

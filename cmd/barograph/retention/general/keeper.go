@@ -118,8 +118,11 @@ func (k *Keeper) Configure(settings config.RetentionSettings) {
 func (k *Keeper) Open(store Store) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if taken, err := store.Restored(); k.mu.situation.trust == current && (err != nil || !taken.IsZero()) {
-		k.mu.situation.trust = stale
+	taken, err := store.Restored()
+	s := &k.mu.situation
+	s.fromSnapshot = err != nil || !taken.IsZero()
+	if s.fromSnapshot && s.trust == current {
+		s.trust = stale
 	}
 	k.mu.store = store
 	k.mu.decidedAt = time.Now()
@@ -271,7 +274,7 @@ func (k *Keeper) log(before, now Status) {
 		logger.Warn("A shorter retention will delete or downsample data after a wait", "retention", p.Times, "wait", p.Remaining.Round(time.Minute))
 	}
 	if now.Unconfirmed != before.Unconfirmed && now.Unconfirmed != (config.RetentionConfirmation{}) {
-		logger.Warn("A retention setting that had no effect before needs --storage.retention-confirm", "value", now.Unconfirmed.String())
+		logger.Warn("A retention setting that had no effect before, or is drastically small, needs --storage.retention-confirm", "value", now.Unconfirmed.String())
 	}
 	if now.BareSize != before.BareSize && now.BareSize != 0 {
 		logger.Warn("The retention size has no unit, and is not applied", "size", int64(now.BareSize))
