@@ -7,7 +7,7 @@ import (
 	"io"
 	"math"
 	"path/filepath"
-	"strings"
+	"regexp"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -97,6 +97,8 @@ type DB struct {
 	lostParts []LostPart
 	// mixedWidths says that any part may have downsampled histograms of any width: the format has withWidths.
 	mixedWidths atomic.Bool
+	// hasDoubtfulManifest says that Open has found a manifest that may have been cut short.
+	hasDoubtfulManifest bool
 	// markedStarts says that the format has withStarts.
 	markedStarts atomic.Bool
 	interrupting atomic.Bool // see Interrupt
@@ -199,13 +201,17 @@ func (db *DB) makeDirs() error {
 	return errors.Join(diskfull.SyncDir(fs, db.dir), diskfull.SyncDir(fs, fs.PathDir(db.dir)))
 }
 
+// scratchFile matches the files in buildDir that Open deletes. The others have MarkerPrefix, or belong to whoever has mistaken a
+// directory of theirs for a data directory. A node expects every release to delete its file tenure.
+var scratchFile = regexp.MustCompile(`\.(sst|chunks)$|^tenure(\.new)?$`)
+
 func (db *DB) emptyBuildDir() error {
 	names, err := db.opts.FS.List(db.path(buildDir))
 	if err != nil {
 		return fmt.Errorf("list orphaned tables: %w", err)
 	}
 	for _, name := range names {
-		if strings.HasPrefix(buildDir+"/"+filepath.Base(name), MarkerPrefix) {
+		if !scratchFile.MatchString(filepath.Base(name)) {
 			continue
 		}
 		if err := db.opts.FS.RemoveAll(db.path(buildDir, filepath.Base(name))); err != nil {
@@ -238,6 +244,9 @@ func (db *DB) openStore() error {
 	if torn > 0 {
 		db.metrics.corruptions.Inc()
 		db.background("open store", fmt.Errorf("the manifest ends with an incomplete record of %d bytes", torn))
+		if err := db.distrustOldManifest(); err != nil {
+			return fmt.Errorf("open store: %w", err)
+		}
 	}
 	db.cache = block.NewCache(db.opts.CacheBytes, db.opts.Registerer)
 	db.summaries = summaries.NewCache(db.opts.SummaryBytes, db.opts.Registerer)

@@ -22,7 +22,8 @@ func (db *DB) loadGeneration() (outdated bool) {
 	inside, err := readSideFile(db.opts.FS, db.path(storeDir, generationFile))
 	isKnown := err == nil || errors.Is(err, os.ErrNotExist)
 
-	db.generation = generation{number: max(inside, outside), due: inside != outside || outside == 0}
+	_, manifestSize := recordedManifest(db.opts.FS, db.path(storeDir))
+	db.generation = generation{number: max(inside, outside), due: inside != outside || outside == 0 || manifestSize == 0}
 	return isKnown && inside < outside
 }
 

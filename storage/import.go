@@ -205,6 +205,7 @@ func (in *importing) write(ctx context.Context) error {
 		return fmt.Errorf("import: %w", err)
 	}
 	db.parts.add(parts...)
+	_ = recordManifest(db.opts.FS, db.path(storeDir)) // The next generation does so too, and reports a failure.
 	for _, p := range parts {
 		m := p.Meta()
 		changed := chunk.Interval{MinT: m.MinT, MaxT: m.MaxT}.Widen(widths[m.Part.Tier])

@@ -2,6 +2,7 @@ package storage
 
 import (
 	"errors"
+	"math"
 	"os"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -15,6 +16,8 @@ const (
 	LossFile = "samples-lost"
 	// unsyncedFile exists while the WAL may have acknowledged records that are not on disk.
 	unsyncedFile = "unsynced"
+	// walEndFile has walEnd from a clean stop until the next start. A WAL that was cut short would otherwise look like one after a crash.
+	walEndFile = "wal-end"
 )
 
 // Loss is the verdict of Open on what a data directory has lost. A directory that was rolled back as a whole looks intact: see
@@ -55,7 +58,7 @@ func (l Loss) String() string {
 	case WALCorrupt:
 		return "the write-ahead log had corrupt records"
 	case WALMissing:
-		return "the write-ahead log was missing, or older than the store"
+		return "the write-ahead log was missing, cut short or older than the store"
 	case StoreOutdated:
 		return "the store was older than the rest of the data directory"
 	case StoreMissing:
@@ -110,6 +113,9 @@ func (db *DB) detectLoss(found replayEvidence) Loss {
 	lacksSegments := isMarked && lastSegment == 0 || lastSegment+1 < db.parts.flushCursors().nextSegment()
 	lacksImport := found.journal != nil && db.importedAfter(found.journal.Count())
 
+	endAtStop, _ := readSideFile(db.opts.FS, db.path(walEndFile)) // Without it, nothing is known.
+	isCutShort := db.walEnd() < endAtStop
+
 	_, err = db.opts.FS.Stat(db.path(unsyncedFile))
 	wasUnsynced := !errors.Is(err, os.ErrNotExist)
 
@@ -118,9 +124,9 @@ func (db *DB) detectLoss(found replayEvidence) Loss {
 		return SnapshotRestored
 	case db.created && (storeBehind || lastSegment > 0):
 		return StoreMissing
-	case storeBehind:
+	case storeBehind, db.hasDoubtfulManifest:
 		return StoreOutdated
-	case lacksSegments, lacksImport:
+	case lacksSegments, lacksImport, isCutShort:
 		return WALMissing
 	case found.corrupt:
 		return WALCorrupt
@@ -145,6 +151,7 @@ func (db *DB) recordLoss(loss Loss) {
 		db.background("begin a segment of the log", err)
 	}
 	db.advanceGeneration()
+	db.background("mark the log as open", removeSideFile(fs, db.path(walEndFile)))
 
 	// In these modes a power loss can remove whole records, which leaves no trace in the WAL.
 	if db.opts.WALSync != wal.Batch {
@@ -156,4 +163,11 @@ func (db *DB) recordLoss(loss Loss) {
 func (db *DB) recordCleanStop() {
 	db.advanceGeneration()
 	db.background("mark the log as synced", removeSideFile(db.opts.FS, db.path(unsyncedFile)))
+	_ = writeSideFile(db.opts.FS, db.path(walEndFile), db.walEnd()) // The disk may be full. The next Open then checks less.
+}
+
+// walEnd returns the number of the last segment in its upper 32 bits, and its size in the lower ones. It never decreases.
+func (db *DB) walEnd() uint64 {
+	segment, bytes := db.wal.End()
+	return segment<<32 | uint64(min(bytes, math.MaxUint32))
 }

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -83,6 +84,41 @@ func TestLossVerdict(t *testing.T) {
 			require.NoError(t, db.ForgetLoss())
 			require.Equal(t, NoLoss, run(t, afterPowerLoss(disk), durableOptions()).Loss())
 		})
+	}
+}
+
+func TestTruncatedWALAfterACleanStop(t *testing.T) {
+	mem := vfs.NewMem()
+	for minute := range int64(2) { // Each start begins a segment.
+		db := run(t, mem, durableOptions())
+		writeMinute(t, db, minute)
+		db.stop()
+	}
+	files := filesOf(t, mem, "data")
+	var last string
+	for path := range files {
+		if strings.HasSuffix(path, ".wal") {
+			last = max(last, path)
+		}
+	}
+	whole := files[last]
+
+	const removed, onlyHeader = -1, 4096
+	for _, size := range []int{len(whole), len(whole) - 1, onlyHeader, 0, removed} {
+		delete(files, last)
+		if size != removed {
+			files[last] = whole[:size]
+		}
+		want := WALMissing
+		if size == len(whole) {
+			want = NoLoss
+		}
+
+		disk := diskOf(t, files)
+		db := run(t, disk, durableOptions())
+		require.Equal(t, want, db.Loss(), "with %d of %d bytes", size, len(whole))
+		require.NoError(t, db.ForgetLoss())
+		require.Equal(t, NoLoss, run(t, diskOf(t, filesOf(t, disk, "data")), durableOptions()).Loss(), "it is reported once")
 	}
 }
 

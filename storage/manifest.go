@@ -28,7 +28,7 @@ const maxManifestBytes = 256 << 20
 // names their manifest.
 //
 // It returns the number of invalid bytes at the end: records that were never acknowledged, unless the disk has lost synced
-// data.
+// data. Without sizeFile, that can't be told.
 func checkManifest(fs vfs.FS, dir string) (torn int64, err error) {
 	name, err := atomicfs.ReadMarker(fs, dir, "manifest")
 	if err != nil {
@@ -67,6 +67,18 @@ func checkManifest(fs vfs.FS, dir string) (torn int64, err error) {
 // sizeFile has the number of the manifest in its upper 32 bits, and its size in the lower ones, from when the store last got samples,
 // was closed, or was copied for a snapshot. A manifest that was cut short later would otherwise look like one after a power loss.
 const sizeFile = "manifest-size"
+
+// distrustOldManifest records a loss if the store has tables, but no sizeFile to show that its incomplete manifest is only that of a
+// power loss. It must be called before Pebble deletes the tables that are not listed.
+func (db *DB) distrustOldManifest() error {
+	fs, dir := db.opts.FS, db.path(storeDir)
+	_, size := recordedManifest(fs, dir)
+	if size != 0 || !errors.Is(refuseTables(fs, dir), errManifest) {
+		return nil
+	}
+	db.hasDoubtfulManifest = true
+	return writeSideFile(fs, db.path(LossFile), uint64(max(StoreOutdated, RecordedLoss(fs, db.dir))))
+}
 
 // errNewManifest means that Pebble has replaced the manifest after its marker was read.
 var errNewManifest = errors.New("the store has just begun a new manifest")

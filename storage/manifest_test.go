@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"math/rand/v2"
 	"testing"
-	"time"
 
 	"github.com/cockroachdb/pebble/v2/record"
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -142,7 +141,6 @@ func TestTruncatedManifestLosesNothingSilently(t *testing.T) {
 	}
 	_, err := db.Backfill(t.Context(), sampleOfMinute(4))
 	require.NoError(t, err)
-	db.maintain(time.Now().UnixMilli()) // It records the manifest of an import, and runs every few seconds.
 	want := readAll(t, db.DB)
 	files := filesOf(t, afterPowerLoss(disk), "data")
 
@@ -164,5 +162,28 @@ func TestTruncatedManifestLosesNothingSilently(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, want, readAll(t, reopened), "with %d of %d bytes", size, len(whole))
 		require.NoError(t, reopened.Close())
+	}
+}
+
+// Releases before 0.8.0 do not record the size of the manifest, so an incomplete one may have been cut short.
+func TestTruncatedManifestOfAnEarlierRelease(t *testing.T) {
+	mem := vfs.NewMem()
+	db := run(t, mem, Options{Retention: century})
+	fill(t, db.DB, 3)
+	db.stop()
+	files := filesOf(t, mem, "data")
+	delete(files, "data/store/"+sizeFile)
+
+	intact := diskOf(t, files)
+	require.Equal(t, NoLoss, run(t, intact, Options{Retention: century}).Loss())
+	require.Contains(t, filesOf(t, intact, "data"), "data/store/"+sizeFile)
+
+	const path = "data/store/MANIFEST-000001"
+	files[path] = files[path][:len(files[path])-1]
+	disk := diskOf(t, files)
+	for range 2 {
+		db = run(t, disk, Options{Retention: century})
+		require.Equal(t, StoreOutdated, db.Loss())
+		db.stop()
 	}
 }

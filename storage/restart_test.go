@@ -108,11 +108,11 @@ func TestForeignDirectory(t *testing.T) {
 	put(t, db.DB, row(define(t, db.DB, 3), longAgo, 2))
 	want := readAll(t, db.DB)
 	db.stop()
-	write(t, mem, "data/build/left", "x")
+	write(t, mem, "data/build/left.sst", "x")
 
 	_, err := Open("data", Options{FS: mem, ShardBits: 4})
 	require.ErrorContains(t, err, "made with 8 shard bits, not 4")
-	_, err = mem.Stat("data/build/left")
+	_, err = mem.Stat("data/build/left.sst")
 	require.NoError(t, err, "a rejected directory is not changed")
 
 	db = run(t, mem, Options{Retention: century})
@@ -299,4 +299,18 @@ func TestSnapshot(t *testing.T) {
 			require.Len(t, readAll(t, db)[key("0")], n+1)
 		})
 	}
+}
+
+// A mistaken data directory may have a folder of that name.
+func TestOpenDeletesOnlyItsOwnScratchFiles(t *testing.T) {
+	mem := vfs.NewMem()
+	require.NoError(t, mem.MkdirAll("data/build/docs", dirMode))
+	for _, name := range []string{"docs/index.html", "main.o", "marker-release", "raw-1-1-1.sst", "00000001.chunks", "tenure"} {
+		write(t, mem, "data/build/"+name, "x")
+	}
+
+	run(t, mem, Options{})
+	left, err := mem.List("data/build")
+	require.NoError(t, err)
+	require.ElementsMatch(t, []string{"docs", "main.o", "marker-release"}, left)
 }

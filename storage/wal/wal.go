@@ -121,6 +121,16 @@ func (w *WAL) Segments() (first, last uint64) {
 	return first, last
 }
 
+// End returns the number and the size of the last segment; both are 0 if there is none.
+func (w *WAL) End() (segment uint64, bytes int64) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if n := len(w.mu.segments); n > 0 {
+		return w.mu.segments[n-1].number, w.mu.segments[n-1].bytes
+	}
+	return 0, 0
+}
+
 // gauge updates the metrics of segments.
 func (w *WAL) gauge() {
 	w.mu.Lock()

@@ -57,6 +57,7 @@ var dataDirStates = map[string]dataDirState{
 		},
 		{pattern: "store/generation", missing: lossIsReported},
 		{pattern: "generation"},
+		{pattern: "wal-end"},
 		{pattern: "store/manifest-size"},
 		{pattern: "build/"},
 		{pattern: "build/marker-retention"},
