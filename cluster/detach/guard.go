@@ -95,14 +95,20 @@ type Start struct {
 // CheckStandalone returns an error if the node must not start. It changes no file, so the caller must Save before it accepts writes.
 func (g *Guard) CheckStandalone(ctx context.Context, s Start) error {
 	remembered, wasMember := cluster.Remember(g.fs, g.dir)
+	if s.OnPurpose {
+		g.current.Unconfirmed = false
+	}
 	if !wasMember {
+		// Nobody counts on the only node of a cluster, but its rule groups and silences stay behind.
+		_, self, p := remembered.Place()
+		wasAlone := p != nil && len(p.Nodes) == 1 && p.Nodes[0].ID == self
+		if wasAlone && !s.OnPurpose && !s.RanStandalone {
+			g.current.Unconfirmed = true
+		}
 		return nil
 	}
 
 	g.current.Detached = true
-	if s.OnPurpose {
-		g.current.Unconfirmed = false
-	}
 	if s.OnPurpose || s.RanStandalone {
 		return nil
 	}

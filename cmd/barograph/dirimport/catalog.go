@@ -40,6 +40,8 @@ func (im *importer) readSnapshot(s *store) {
 		s.lost(fmt.Errorf("its rule groups, pushed groups and metadata: %w", err))
 	} else if cat != nil {
 		im.catalogs = append(im.catalogs, cat)
+	} else {
+		im.warn("%s has no catalog, so its rule groups, pushed groups and metadata are not imported; only a snapshot has one", s.path)
 	}
 }
 

@@ -58,6 +58,27 @@ func TestSnapshotWithALoss(t *testing.T) {
 	require.ErrorContains(t, newFakeServer(t).run(Options{}, dir), "the coverage of the snapshot")
 }
 
+func TestSnapshotWithAnEmptyStore(t *testing.T) {
+	dir := writeSnapshot(t, "a", firstDay, catalog.SnapshotCoverage{}, 0, 1, 2, 3)
+	for _, name := range []string{"store", "wal", "generation", "wal-end"} {
+		require.NoError(t, os.RemoveAll(filepath.Join(dir, name)))
+	}
+	require.NoError(t, os.Mkdir(filepath.Join(dir, "store"), 0o750))
+
+	require.ErrorContains(t, newFakeServer(t).run(Options{}, dir), "its folder store is empty")
+}
+
+func TestDataDirectoryLacksACatalog(t *testing.T) {
+	const warning = "its rule groups, pushed groups and metadata are not imported"
+	f := newFakeServer(t)
+	require.NoError(t, f.run(Options{}, writeStore(t, false, firstDay)))
+	require.Contains(t, f.output.String(), warning)
+
+	f = newFakeServer(t)
+	require.NoError(t, f.run(Options{SamplesOnly: true}, writeStore(t, false, firstDay)))
+	require.NotContains(t, f.output.String(), warning)
+}
+
 func TestOtherSnapshotsCoverALossOfOneReplica(t *testing.T) {
 	whole, lacking := catalog.SnapshotCoverage{}, catalog.SnapshotCoverage{Replica: lostOnFirstDay}
 	dayBefore := steady{labels: named("m"), from: march(0), until: march(1)}

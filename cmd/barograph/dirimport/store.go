@@ -69,6 +69,9 @@ func openStore(path string, lost func(error)) (*store, error) {
 		return nil, fmt.Errorf("open %s: %w", path, err)
 	}
 	s.db = db
+	if db.Created() && db.Loss() == storage.NoLoss {
+		s.lost(errors.New("all samples, because its folder store is empty"))
+	}
 	s.readLosses(dir)
 	return s, nil
 }

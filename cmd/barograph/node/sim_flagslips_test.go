@@ -229,6 +229,29 @@ func TestRemovedMemberStartsStandalone(t *testing.T) {
 	})
 }
 
+func TestOnlyMemberStartsWithoutItsFlags(t *testing.T) {
+	testenv.NoRace(t)
+	bubble.Test(t, func(t *testing.T) {
+		newScenario(t, 1, 1).run(func(m *simulation) {
+			n := m.nodes[0]
+			flags := n.cfg.Cluster
+			restart := func(with config.ClusterFlags, want string) {
+				m.stop(n)
+				n.cfg.Cluster = with
+				m.start(n)
+				m.awaitBody(n, "/api/v1/status/problems", want)
+			}
+
+			for range 2 {
+				restart(config.ClusterFlags{}, "node-detached")
+				require.True(t, upgradeOf(n).Finalized, "no earlier release can open this directory")
+			}
+			restart(flags, `"problems":[]`)
+			restart(config.ClusterFlags{Detach: true}, `"problems":[]`)
+		})
+	})
+}
+
 func TestUndrain(t *testing.T) {
 	testenv.NoRace(t)
 	withSlipCluster(t, func(c *slipCluster) {

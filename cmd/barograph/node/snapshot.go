@@ -63,18 +63,26 @@ func (s *stack) describeSnapshot() *catalog.Snapshot {
 
 // inheritSnapshotLoss has a standalone node report the loss of the snapshot on which it starts for the first time.
 func (s *stack) inheritSnapshotLoss() error {
-	if s.db.Loss() != storage.SnapshotRestored {
+	if !s.snapshotLacksSamples() {
 		return nil
 	}
-	lacks, err := catalog.ReadSnapshotCoverage(s.cfg.disk, s.cfg.Storage.Path)
-	if err == nil && (lacks == nil || !lacks.HasLoss()) { // A corrupt file may hide a loss.
-		return nil
-	}
-
 	if err := s.db.InheritLoss(); err != nil {
 		return fmt.Errorf("record that the snapshot lacks samples: %w", err)
 	}
 	return nil
+}
+
+func (s *stack) snapshotLacksSamples() bool {
+	fs, dir := s.cfg.disk, s.cfg.Storage.Path
+	if s.db.Created() && s.db.Loss() == storage.NoLoss { // The copy of a snapshot may lack its whole store.
+		_, err := fs.Stat(fs.PathJoin(dir, catalog.SnapshotFile))
+		return err == nil
+	}
+	if s.db.Loss() != storage.SnapshotRestored {
+		return false
+	}
+	lacks, err := catalog.ReadSnapshotCoverage(fs, dir)
+	return err != nil || lacks != nil && lacks.HasLoss() // A corrupt file may hide a loss.
 }
 
 // restoreSnapshot finishes the start on a snapshot directory, if that is what the data directory is.

@@ -9,6 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/ingest/catalog"
 )
@@ -51,4 +52,37 @@ func TestRollbackOnASnapshot(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestSnapshotWithoutItsStoreReportsALoss(t *testing.T) {
+	const text = "barograph: {" + quiet + "}"
+	cfg := testConfig(t, text)
+	cfg.Web.EnableAdminAPI = true
+	r := start(t, cfg)
+	_, response := r.do(http.MethodPost, "/api/v1/admin/tsdb/snapshot", "")
+	require.NoError(t, r.stop())
+
+	restored := testConfig(t, text)
+	dir := restored.Storage.Path
+	require.NoError(t, os.Rename(filepath.Join(cfg.Storage.Path, snapshotsDir, snapshotName(t, response)), dir))
+	require.NoError(t, os.RemoveAll(filepath.Join(dir, "store")))
+
+	for range 2 {
+		r = start(t, restored)
+		_, body := r.do(http.MethodGet, "/api/v1/query?query=up[1h]", "")
+		require.Contains(t, body, "the store came from a snapshot that lacked samples")
+		require.NoError(t, r.stop())
+	}
+}
+
+func TestJoiningDeletesNoFilesOfTheUser(t *testing.T) {
+	cfg := testConfig(t, "barograph: {"+quiet+"}")
+	file := filepath.Join(cfg.Storage.Path, "rules", "alerts.yml")
+	require.NoError(t, os.MkdirAll(filepath.Dir(file), 0o750))
+	require.NoError(t, os.WriteFile(file, []byte("groups: []"), 0o600))
+
+	cfg.disk = vfs.Default
+	_, err := (&Node{cfg: cfg}).formerStates(placement.NodeID{})
+	require.ErrorContains(t, err, `"alerts.yml" in there is not Barograph's`)
+	require.FileExists(t, file)
 }

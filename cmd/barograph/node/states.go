@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -71,9 +72,17 @@ func (n *Node) openStandalone(id placement.NodeID, s states, version uint8, reg 
 
 // formerStates returns the states from when the node was standalone, or nil if there are none.
 func (n *Node) formerStates(id placement.NodeID) (*states, error) {
-	if _, err := n.cfg.disk.Stat(n.standalonePath()); errors.Is(err, os.ErrNotExist) {
+	names, err := n.cfg.disk.List(n.standalonePath())
+	if errors.Is(err, os.ErrNotExist) {
 		return nil, nil
 	}
+	for _, name := range names {
+		if name != "store" && name != "witness" && !strings.HasPrefix(name, ".") {
+			return nil, fmt.Errorf("a node deletes %s when it joins a cluster, but %q in there is not Barograph's. Check --storage.path, or move that away",
+				n.standalonePath(), name)
+		}
+	}
+
 	s := newStates()
 	standalone, err := n.openStandalone(id, s, 0, nil)
 	if err != nil {

@@ -85,7 +85,7 @@ func (s *stack) standaloneVersion(created bool) uint8 {
 	if created && s.origin() != cluster.Inherited && s.cfg.release() >= protocol.Recorded {
 		return s.cfg.release()
 	}
-	if s.guard.IsDetached() { // Its data is in the formats of its former cluster.
+	if s.guard.IsDetached() || s.guard.Cluster() != "" { // Its data is in the formats of its former cluster.
 		return s.cachedVersion.Version
 	}
 	return s.cachedVersion.For("")

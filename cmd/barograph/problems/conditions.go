@@ -264,7 +264,7 @@ var describers = map[string]func(l *list, n *cluster.NodeStatus, s Condition) Pr
 	"samples-displaced": func(_ *list, n *cluster.NodeStatus, _ Condition) Problem {
 		return Problem{
 			Text: n.Name + " has received samples that overlap its downsampled windows. It could keep only the samples or the window, whichever had more.",
-			Mend: "The node's log names the days. If both matter, delete that time of the series, and import all its sources in one command.",
+			Mend: "If both matter, import all samples of that time in one command, with text files joined into one. They replace the windows.",
 		}
 	},
 	"rules-slow": func(_ *list, n *cluster.NodeStatus, s Condition) Problem { // Text: the group
