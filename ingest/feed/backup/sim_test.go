@@ -38,7 +38,7 @@ func TestBadDays(t *testing.T) {
 				w.retention, w.settings.Interval, w.settings.Keep = 3*days, 30*time.Minute, 30*time.Hour
 				w.history(2*days, 2*time.Hour)
 				w.startAll()
-				(&badDays{world: w, rng: rand.New(rand.NewPCG(seed, 0))}).run()
+				(&badDays{world: w, rng: rand.New(rand.NewPCG(seed, 0)), writtenAt: map[int64]int64{}}).run()
 			})
 		})
 	}
@@ -53,6 +53,8 @@ type badDays struct {
 	due      samples
 	promises []promise
 	deleted  []deletion
+	// writtenAt has the time at which the samples of each timestamp were written, both in ms.
+	writtenAt map[int64]int64
 	// completeAt is that of the last complete backup that has been noted.
 	completeAt int64
 	// checked counts the restores that have succeeded.
@@ -153,7 +155,21 @@ func (s *badDays) happen(events []event) {
 	s.check(c, c.Entries[s.rng.IntN(len(c.Entries))].Time)
 }
 
-// note records the promise of a backup that has been completed since the last call. No samples are written in between.
+func (s *badDays) write(at time.Time) {
+	s.writtenAt[at.UnixMilli()] = time.Now().UnixMilli()
+	s.world.write(at)
+}
+
+// truthAt returns the samples of the cluster, without those that were written after a time.
+func (s *badDays) truthAt(at int64) samples {
+	all := s.truth()
+	for name, ts := range all {
+		all[name] = slices.DeleteFunc(ts, func(t int64) bool { return s.writtenAt[t] > at })
+	}
+	return all
+}
+
+// note records the promise of a backup that has been completed since the last call. That covers what was written before its round began.
 func (s *badDays) note() {
 	synctest.Wait()
 	status := s.status()
@@ -163,7 +179,7 @@ func (s *badDays) note() {
 	}
 	// After a rollback, the checkpoint is that of an earlier backup.
 	if s.completeAt = status.CompleteAt; e.Complete && (len(s.promises) == 0 || e.Number > s.promises[len(s.promises)-1].Number) && s.wroteLast() {
-		s.due = s.due.with(s.truth())
+		s.due = s.due.with(s.truthAt(status.CompleteAt))
 		s.promises = append(s.promises, promise{e, s.due.with(nil), len(s.deleted)})
 	}
 }
