@@ -14,8 +14,21 @@ import (
 	"github.com/barograph-db/barograph/ingest/catalog"
 )
 
-func TestRollbackOnASnapshot(t *testing.T) {
+// configOnASnapshot returns the configuration of a node whose data directory is the snapshot of a node with some protocol version.
+func configOnASnapshot(t *testing.T, version uint8) Config {
 	const text = "barograph: {" + quiet + "}"
+	cfg := testConfig(t, text)
+	cfg.Web.EnableAdminAPI, cfg.protocol = true, version
+	r := start(t, cfg)
+	_, response := r.do(http.MethodPost, "/api/v1/admin/tsdb/snapshot", "")
+	require.NoError(t, r.stop())
+
+	restored := testConfig(t, text)
+	require.NoError(t, os.Rename(filepath.Join(cfg.Storage.Path, snapshotsDir, snapshotName(t, response)), restored.Storage.Path))
+	return restored
+}
+
+func TestRollbackOnASnapshot(t *testing.T) {
 	for name, c := range map[string]struct {
 		protocol     uint8
 		lacksVersion bool
@@ -26,15 +39,8 @@ func TestRollbackOnASnapshot(t *testing.T) {
 		"without a version": {protocol: protocol.Release070, lacksVersion: true, wantRelease: protocol.Release(protocol.Current)},
 	} {
 		t.Run(name, func(t *testing.T) {
-			cfg := testConfig(t, text)
-			cfg.Web.EnableAdminAPI, cfg.protocol = true, c.protocol
-			r := start(t, cfg)
-			_, response := r.do(http.MethodPost, "/api/v1/admin/tsdb/snapshot", "")
-			require.NoError(t, r.stop())
-
-			restored := testConfig(t, text)
+			restored := configOnASnapshot(t, c.protocol)
 			dir := restored.Storage.Path
-			require.NoError(t, os.Rename(filepath.Join(cfg.Storage.Path, snapshotsDir, snapshotName(t, response)), dir))
 			lacks, err := catalog.ReadSnapshotCoverage(vfs.Default, dir)
 			require.NoError(t, err)
 			require.Equal(t, &catalog.SnapshotCoverage{}, lacks)
@@ -44,7 +50,7 @@ func TestRollbackOnASnapshot(t *testing.T) {
 
 			// Only the first start knows that the directory is a snapshot.
 			for range 2 {
-				r = start(t, restored)
+				r := start(t, restored)
 				status := r.node.upgradeStatus()
 				require.Equal(t, c.wantRelease, status.Version)
 				require.Equal(t, c.wantRelease == protocol.Release(protocol.Current), status.Finalized)
@@ -55,20 +61,11 @@ func TestRollbackOnASnapshot(t *testing.T) {
 }
 
 func TestSnapshotWithoutItsStoreReportsALoss(t *testing.T) {
-	const text = "barograph: {" + quiet + "}"
-	cfg := testConfig(t, text)
-	cfg.Web.EnableAdminAPI = true
-	r := start(t, cfg)
-	_, response := r.do(http.MethodPost, "/api/v1/admin/tsdb/snapshot", "")
-	require.NoError(t, r.stop())
-
-	restored := testConfig(t, text)
-	dir := restored.Storage.Path
-	require.NoError(t, os.Rename(filepath.Join(cfg.Storage.Path, snapshotsDir, snapshotName(t, response)), dir))
-	require.NoError(t, os.RemoveAll(filepath.Join(dir, "store")))
+	restored := configOnASnapshot(t, protocol.Current)
+	require.NoError(t, os.RemoveAll(filepath.Join(restored.Storage.Path, "store")))
 
 	for range 2 {
-		r = start(t, restored)
+		r := start(t, restored)
 		_, body := r.do(http.MethodGet, "/api/v1/query?query=up[1h]", "")
 		require.Contains(t, body, "the store came from a snapshot that lacked samples")
 		require.NoError(t, r.stop())
