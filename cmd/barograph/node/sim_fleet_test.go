@@ -357,11 +357,24 @@ func (p *process) do(ctx context.Context, method, url string, body io.Reader) *h
 	return w
 }
 
+// wantedVoters returns an odd number of at most five. It is three if one of three zones would otherwise have the majority.
+func (f *fleet) wantedVoters() int {
+	inZone, largest := map[string]int{}, 0
+	for _, n := range f.nodes {
+		inZone[n.cfg.Cluster.Zone]++
+		largest = max(largest, inZone[n.cfg.Cluster.Zone])
+	}
+	if len(inZone) == 3 && len(f.nodes)-largest == 2 {
+		return 3
+	}
+	return min(len(f.nodes)-(len(f.nodes)+1)%2, 5)
+}
+
 // settled says why the nodes are not at rest, or nothing: all are ready, agree on the placement, lack nothing, and
 // none keeps anything for another. As many vote as are to: before, one that stops may take the quorum with it.
 func (f *fleet) settled() string {
 	var epoch uint64
-	wanted := min(len(f.nodes)-(len(f.nodes)+1)%2, 5) // An odd number.
+	wanted := f.wantedVoters()
 	for _, n := range f.nodes {
 		p := n.running()
 		if p == nil || !p.node.Ready() {
