@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/storagetest"
 )
@@ -140,6 +141,45 @@ func TestDownsamplingCountsDisplacedSamples(t *testing.T) {
 				require.NoError(t, db.Downsample(t.Context()))
 			}
 			require.EqualValues(t, c.ignored, folded.Ignored)
+			require.EqualValues(t, c.displaced, folded.Displaced)
+		})
+	}
+}
+
+func TestDownsamplingCountsDisplacedHistogramsOfDeltas(t *testing.T) {
+	const holeStart, holeEnd, holeLength = 4, 12, 8
+	ls := series.FromStrings("__name__", "m", series.TemporalityLabel, series.Delta)
+	all := twoWindows()[:samplesInWindow]
+	for i, s := range all {
+		all[i] = series.Sample{T: s.T, H: storagetest.Histogram(map[int]int64{1: 1}, 0, 1)}
+	}
+	hole, withHole := all[holeStart:holeEnd], slices.Concat(all[:holeStart], all[holeEnd:])
+
+	for name, c := range map[string]struct {
+		window, late []series.Sample
+		displaced    int
+	}{
+		"repeat":                    {all, all, 0},
+		"next to the window":        {all[:holeEnd], all[holeEnd:], 0},
+		"hole":                      {withHole, hole, holeLength},
+		"all samples of the window": {withHole, all, samplesInWindow},
+		"across the window's start": {all[holeStart:], all[:holeEnd], holeLength},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var folded SealInfo
+			opts := dueBy(december)
+			opts.Events.Folded = func(info SealInfo) { folded = info }
+			db := run(t, vfs.NewMem(), opts).DB
+
+			for _, samples := range [][]series.Sample{c.window, c.late} {
+				refs, err := db.Refs(t.Context(), nil, []series.Labels{ls})
+				require.NoError(t, err)
+				for _, s := range samples {
+					put(t, db, &frame.Frame{Histograms: []frame.Histogram{{Ref: refs[0], T: s.T, H: s.H}}})
+				}
+				require.NoError(t, db.Flush(t.Context()))
+				require.NoError(t, db.Downsample(t.Context()))
+			}
 			require.EqualValues(t, c.displaced, folded.Displaced)
 		})
 	}

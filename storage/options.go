@@ -165,9 +165,9 @@ type SealInfo struct {
 	Samples           int64
 	BytesIn, BytesOut int64
 	Duration          time.Duration
-	// Ignored is the number of samples that folding left out, because a window with more samples covers their time.
+	// Ignored is the number of floats that folding left out, because a window with more samples covers their time.
 	Ignored int64
-	// Displaced is the number of those that do not look like a repeat of that window.
+	// Displaced is the number of those that do not look like a repeat of that window, and of such histograms of deltas.
 	Displaced int64
 }
 

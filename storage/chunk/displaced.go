@@ -92,6 +92,53 @@ func displacedDeltas(bySum map[Interval]containedDeltas) (n int64) {
 	return n
 }
 
+// givenUpDeltas returns how many histograms of deltas SumHistograms leaves out because they overlap a sum, unless they look like a
+// repeat.
+func givenUpDeltas(chunks []Chunk) (int64, error) {
+	if !anyOverlapsSum(chunks) {
+		return 0, nil
+	}
+	histograms, err := Compact(nil, slices.DeleteFunc(slices.Clone(chunks), func(c Chunk) bool { return c.Enc.Float() }))
+	if err != nil {
+		return 0, err
+	}
+	all, err := readSums(histograms)
+	if err != nil || len(all) == 0 {
+		return 0, err
+	}
+
+	var displaced int64
+	contained, kept := map[Interval]containedDeltas{}, all[0]
+	for _, one := range all[1:] {
+		switch {
+		case one.MinT > kept.MaxT:
+			kept = one
+		case one.MaxT > kept.MaxT:
+			displaced++
+		case one.MinT < one.MaxT && one.h.Count <= kept.h.Count:
+			// A repair or an import has replaced a sum with a more complete one.
+		case kept.MinT < kept.MaxT:
+			earlier := contained[kept.Interval]
+			contained[kept.Interval] = containedDeltas{samples: earlier.samples + 1, theirs: earlier.theirs + one.h.Count, ours: kept.h.Count}
+		}
+	}
+	return displaced + displacedDeltas(contained), nil
+}
+
+// anyOverlapsSum reports whether some chunks are Summed, and the times that two chunks stand for overlap.
+func anyOverlapsSum(chunks []Chunk) bool {
+	if !slices.ContainsFunc(chunks, Chunk.Summed) {
+		return false
+	}
+	chunks = byFrom(chunks)
+	for i := 1; i < len(chunks); i++ {
+		if chunks[i].from() <= chunks[i-1].MaxT {
+			return true
+		}
+	}
+	return false
+}
+
 func isWindows(c Chunk) bool { return c.Enc == Windows }
 
 // DisplacedAmong is Comparison.Displaced for the chunks of one copy, whose windows may overlap its other samples. They must be sorted
@@ -124,9 +171,19 @@ func DisplacedAmong(chunks []Chunk) (int64, error) {
 	return displaced, nil
 }
 
-// GivenUp returns how many floats of in, which is sorted by MinT, are missing from its downsampled form out. It leaves out those that
-// look like a repeat of the window that was kept.
+// GivenUp returns how many floats and histograms of deltas of in, which is sorted by MinT, are missing from its downsampled form out.
+// It leaves out those that look like a repeat of the window that was kept. Other histograms displace nothing: they are thinned as if
+// they had all arrived together.
 func GivenUp(in, out []Chunk, width int64) (int64, error) {
+	floats, err := givenUpFloats(in, out, width)
+	if err != nil {
+		return 0, err
+	}
+	deltas, err := givenUpDeltas(in)
+	return floats + deltas, err
+}
+
+func givenUpFloats(in, out []Chunk, width int64) (int64, error) {
 	if !slices.ContainsFunc(in, isWindows) || !AnyOverlap(in) {
 		return 0, nil
 	}

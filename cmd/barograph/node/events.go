@@ -86,7 +86,7 @@ func (n *Node) storageEvents() storage.Events {
 		},
 		Folded: func(i storage.SealInfo) {
 			l.Info("Downsampled old samples", "from", i.Day, "parts", i.Parts, "series", i.Series, "bytes_before", i.BytesIn, "bytes_after", i.BytesOut, "duration", i.Duration)
-			if i.Ignored > 0 {
+			if i.Ignored > 0 || i.Displaced > 0 {
 				l.Warn("Ignored samples that overlap downsampled windows; nothing is lost if they were sent twice", "from", i.Day,
 					"samples", i.Ignored, "displaced", i.Displaced)
 			}
