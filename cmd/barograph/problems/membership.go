@@ -46,7 +46,7 @@ func (m *Monitor) flagConditions() (conditions []Condition) {
 func describeNodeDetached(_ *list, n *cluster.NodeStatus, s Condition) Problem {
 	return Problem{
 		Text: fmt.Sprintf("%s was a member of the cluster %q, but runs without --cluster.name. It lacks the cluster's rule groups, silences and new samples, and replicates no writes.", n.Name, s.Text),
-		Mend: "Restart it with its --cluster flags. It then saves its samples in a snapshot for you to import. " +
+		Mend: "Restart it with its --cluster flags. If the cluster has other nodes, it then saves its samples in a snapshot for you to import. " +
 			"If it is meant to be standalone, restart it once with --cluster.detach.",
 	}
 }
