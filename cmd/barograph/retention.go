@@ -125,7 +125,8 @@ func shorterRetention(inForce config.RetentionConfirmation, s *config.RetentionS
 	size, old := s.Size.Winner.Value, inForce.Size
 	larger := old != config.RetentionSize{} && size.Bytes >= old.Bytes && size.Percentage >= old.Percentage
 	if size != (config.RetentionSize{}) && !larger && !s.SizeLacksUnit {
-		changes = append(changes, fmt.Sprintf("the new retention size of %s deletes any data beyond it right after a restart", size))
+		changes = append(changes, fmt.Sprintf("the new retention size of %s deletes any data beyond it right after a restart, "+
+			"unless it is so small that you have to confirm it", size))
 	}
 	return strings.Join(changes, "; ")
 }

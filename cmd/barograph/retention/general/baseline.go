@@ -54,7 +54,7 @@ func (s *situation) reconstruct(old record) record {
 	}
 
 	unknown := s.settings.Malformed != "" && s.trust == missing || s.hasOverdueData(r.Times)
-	if s.trust == damaged || !hasTime && unknown || isBareSnapshot && s.hasOverdueData(r.Times) {
+	if s.trust == damaged || !hasTime && unknown || hasTime && isBareSnapshot {
 		r.Times = unlimited
 	}
 	return r

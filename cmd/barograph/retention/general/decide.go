@@ -172,7 +172,7 @@ func (d *decision) decideSize() (wanted config.RetentionSize) {
 	confirmed := set.Confirm.Size == wanted
 	// A size limit can't wait, since it is the remedy for a full disk. But a wrong unit must not cost the data.
 	bytes := wanted.On(d.diskBytes)
-	isDrastic := bytes != 0 && bytes < d.data.Bytes && bytes < max(limit, d.data.Bytes)/drasticFactor
+	isDrastic := bytes != 0 && bytes < max(limit, d.data.Bytes)/drasticFactor
 	switch {
 	case larger, wanted == r.Size:
 	case set.SizeLacksUnit && !confirmed:
