@@ -36,9 +36,24 @@ type plan struct {
 
 // comparison is the last one of a slot. It takes many steps.
 type comparison struct {
-	at time.Time // of its last step
+	// at is the time of the last step for the partitions that were due when it began, of which left are still to be compared. Later
+	// changes of other partitions do not count, since a trickle of them would keep those that are waiting from their turn.
+	at   time.Time
+	left feed.Partitions
 	// partitions have been compared. Those that are waiting have changed again since.
 	partitions, waiting feed.Partitions
+}
+
+// advance records the result of one task of a step that was to compare some partitions.
+func (c *comparison) advance(due feed.Partitions, r result, now time.Time) {
+	if c.partitions.Empty() {
+		c.left = due
+	}
+	if !c.left.And(r.Occupied).Empty() {
+		c.at = now
+	}
+	c.left = c.left.Without(r.Occupied).Without(r.Differing)
+	c.partitions = c.partitions.With(r.Occupied)
 }
 
 // step is the work for a wave, which may do only a part of it.
@@ -172,7 +187,7 @@ func (p *plan) finish(s step, r result, now time.Time) {
 	if s.kind == findEmptyTask {
 		last.waiting = last.waiting.With(r.Occupied)
 	} else {
-		last.at, last.partitions = now, last.partitions.With(r.Occupied)
+		last.advance(s.Partitions, r, now)
 	}
 	p.compared[start] = last
 
