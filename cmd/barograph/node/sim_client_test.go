@@ -102,6 +102,18 @@ func (l *books) acknowledge(keys []sampleKey) {
 	}
 }
 
+// hasChangedSince reports whether a sample of a period was acknowledged at or after a moment.
+func (l *books) hasChangedSince(p period, moment time.Time) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for k, s := range l.mu.samples {
+		if k.t >= p.from.UnixMilli() && k.t < p.to.UnixMilli() && !s.acked.Before(moment) {
+			return true
+		}
+	}
+	return false
+}
+
 // compare returns what is wrong with what was read of some times, at a moment.
 func (l *books) compare(got map[sampleKey]float64, mint, maxt int64, at time.Time) (wrong []string) {
 	return l.compareAcknowledged(got, series.Span{Mint: mint, Maxt: maxt}, at, seenAfter)

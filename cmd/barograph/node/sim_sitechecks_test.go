@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -107,7 +108,7 @@ func (m *twoSites) checkSites() {
 	})
 	m.await("the standby", convergenceTimeout, func() error {
 		time.Sleep(m.every + 5*time.Second)
-		return errors.Join(m.compareObjects(first), m.compareObjects(second), m.compareSites(first, second, all))
+		return errors.Join(m.compareObjects(first, all), m.compareObjects(second, all), m.compareSites(first, second, all))
 	})
 	m.objects.replicated = len(m.objects.names)
 	m.must("the pushed groups", m.compareJobs(first, "object_pushed", period{settled, all.to}))
@@ -132,6 +133,34 @@ func (m *twoSites) checkPages() {
 	}
 }
 
+var uncopiedWarning = regexp.MustCompile(`yet to copy the other site's samples between (\S+) and (\S+)$`)
+
+// readPeriod returns the samples of a period. Late batches for it keep arriving after its end, and a standby rightly warns until it
+// has them. Any other warning is an error.
+func (m *twoSites) readPeriod(n *simNode, selector string, p period) (model.Matrix, error) {
+	var response struct {
+		Warnings []string
+		Data     struct{ Result model.Matrix }
+	}
+	if err := n.request(http.MethodGet, instantQueryPath(p.selector(selector), p.to), "", &response); err != nil {
+		return nil, err
+	}
+
+	unexplained := slices.DeleteFunc(response.Warnings, func(warning string) bool {
+		times := uncopiedWarning.FindStringSubmatch(warning)
+		if times == nil {
+			return false
+		}
+		from, fromErr := time.Parse(time.RFC3339, times[1])
+		to, toErr := time.Parse(time.RFC3339, times[2])
+		return fromErr == nil && toErr == nil && m.ledger.hasChangedSince(period{from, to.Add(time.Second)}, p.to)
+	})
+	if len(unexplained) > 0 {
+		return response.Data.Result, fmt.Errorf("%w: %q", errWarning, unexplained)
+	}
+	return response.Data.Result, nil
+}
+
 // compareSites checks that two nodes have the same samples in a period. The late batches of the last poll are left out.
 func (m *twoSites) compareSites(primary, follower *simNode, p period) error {
 	type sample struct {
@@ -140,7 +169,7 @@ func (m *twoSites) compareSites(primary, follower *simNode, p period) error {
 	}
 	only := map[sample]*simNode{}
 	for _, n := range []*simNode{primary, follower} {
-		matrix, err := evaluate[model.Matrix](n, p.selector(`{__name__=~".+"}`), p.to)
+		matrix, err := m.readPeriod(n, `{__name__=~".+"}`, p)
 		if err != nil {
 			return err
 		}

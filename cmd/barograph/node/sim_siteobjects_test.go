@@ -7,8 +7,6 @@ import (
 	"net/http"
 	"slices"
 	"time"
-
-	"github.com/prometheus/common/model"
 )
 
 // siteObjects has the names of what users have created and not deleted. Each stands for a rule group, a silence, a pushed group
@@ -107,19 +105,19 @@ func objectGroups(n *simNode) (names []string, _ error) {
 }
 
 // compareObjects checks that a node has exactly the rule groups, silences and series that it should.
-func (m *twoSites) compareObjects(n *simNode) error {
+func (m *twoSites) compareObjects(n *simNode, p period) error {
 	groups, rulesErr := objectGroups(n)
 	silences, silencesErr := activeSilences(n)
 	return errors.Join(
 		rulesErr, m.objects.compare("rule groups of "+n.name, groups),
 		silencesErr, m.objects.compare("silences of "+n.name, slices.Collect(maps.Keys(silences))),
-		m.compareJobs(n, "object_stored", m.allTime()),
+		m.compareJobs(n, "object_stored", p),
 	)
 }
 
 // compareJobs checks that exactly the objects that exist have samples of a metric in a period.
 func (m *twoSites) compareJobs(n *simNode, metric string, p period) error {
-	matrix, err := evaluate[model.Matrix](n, p.selector(metric), p.to)
+	matrix, err := m.readPeriod(n, metric, p)
 	var jobs []string
 	for _, s := range matrix {
 		jobs = append(jobs, string(s.Metric["job"]))

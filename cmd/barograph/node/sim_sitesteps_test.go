@@ -81,7 +81,7 @@ func (m *twoSites) promote(s *simSite) {
 func (m *twoSites) switchTo(s *simSite) {
 	m.changeObjects(s.other)
 	m.promote(s)
-	m.must("the objects after a planned switch", m.compareObjects(s.nodes[0]))
+	m.must("the objects after a planned switch", m.compareObjects(s.nodes[0], m.allTime()))
 	m.await("the samples after a planned switch", serviceTimeout, func() error { return m.checkSamples(s.nodes[0], m.allTime()) })
 }
 
