@@ -250,8 +250,9 @@ func (r *rollback) requireRefused(program string) {
 	}
 	log, err := os.ReadFile(filepath.Join(r.dir, n.name+".log"))
 	require.NoError(r.t, err)
-	// The storage is opened before the replicated state, but it may not have changed its format yet.
-	require.Regexp(r.t, `data directory has format \d+|unknown state|a later release has been finalized`, string(log))
+	// The storage and the file of the placement are opened before the replicated state, but may not have changed their formats yet.
+	const refusals = `data directory has format \d+|placement: unknown version 2|unknown state|a later release has been finalized`
+	require.Regexp(r.t, refusals, string(log))
 
 	r.program = binary
 	r.launch(n)
