@@ -104,6 +104,7 @@ func (v *NodeHealth) trim() {
 	if len(v.Web) > maxWeb {
 		v.Web = ""
 	}
+	v.ExternalLabels = cut(v.ExternalLabels, maxConditionText)
 	v.Hints = slices.Clone(v.Hints)
 	slices.SortFunc(v.Hints, func(a, b PendingHints) int { return cmp.Compare(b.Bytes, a.Bytes) })
 	v.Hints = v.Hints[:min(len(v.Hints), maxPendingHints)]
@@ -147,7 +148,7 @@ func (v *NodeHealth) append(b []byte) []byte {
 	if v.ClusterTLS {
 		flags |= flagClusterTLS
 	}
-	return fields.AppendText(append(b, flags), cut(v.ExternalLabels, maxConditionText))
+	return fields.AppendText(append(b, flags), v.ExternalLabels)
 }
 
 // seconds rounds up, so that remaining time is never 0.

@@ -108,6 +108,8 @@ func FuzzDecodeVitals(f *testing.F) {
 	v := someHealth()
 	f.Add(v.append(nil))
 	f.Add([]byte{healthVersion})
+	v.ExternalLabels = "\x80"
+	f.Add(v.append(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		v, err := decodeHealth(b)
 		if err != nil {
