@@ -73,9 +73,13 @@ func describeRetentionShortened(_ *list, n *cluster.NodeStatus, s Condition) Pro
 	inForce, rest, _ := strings.Cut(s.Text, "\n")
 	inForce, _, _ = strings.Cut(inForce, " or ") // The size does not wait.
 	wanted, days, _ := strings.Cut(rest, "\n")
+	change := fmt.Sprintf("shortens from %s to %s", inForce, wanted)
+	if inForce == config.UnlimitedRetention.String() { // as on a snapshot, which has no record of its retention
+		change = "shortens to " + wanted
+	}
 	return Problem{
-		Text: fmt.Sprintf("In %s, the retention of %s shortens from %s to %s. It will then delete or downsample its samples %s.",
-			config.Duration(time.Duration(s.Count)*time.Minute), n.Name, inForce, wanted, days),
+		Text: fmt.Sprintf("In %s, the retention of %s %s. It will then delete or downsample its samples %s.",
+			config.Duration(time.Duration(s.Count)*time.Minute), n.Name, change, days),
 		Mend: fmt.Sprintf("If that is a mistake, correct the setting; m means minutes, not months. To apply it now, restart the node with --storage.retention-confirm=%s.", wanted),
 	}
 }
