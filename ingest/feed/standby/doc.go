@@ -32,7 +32,7 @@
 // its nodes has lost its change log, which puts all of the history in doubt. So the standby
 // compares digests first, one for each of 256 parts of the series and two hours, and reads only the parts that differ.
 // Where it has nothing it reads at once. A comparison costs the region as much as a query for all samples of the time, so
-// it has a tenth of the time for them, and no slot is compared more than once in 5 minutes.
+// it has a tenth of the time for them, and compares each part of a slot at most once in 5 minutes on average.
 //
 // An hour after its end each slot is compared in any case. That finds what else may have been missed.
 //

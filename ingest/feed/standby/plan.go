@@ -36,10 +36,11 @@ type plan struct {
 
 // comparison is the last one of a slot. It takes many steps.
 type comparison struct {
-	// at is the time of the last step for the partitions that were due when it began, of which left are still to be compared. Later
-	// changes of other partitions do not count, since a trickle of them would keep those that are waiting from their turn.
-	at   time.Time
+	// left has the partitions that were due when the comparison began, and have not been compared yet.
 	left feed.Partitions
+	// at is when one of those was last compared. The next comparison may begin compareEvery later. Partitions that become due
+	// meanwhile do not move it, or a trickle of late samples would postpone that comparison forever.
+	at time.Time
 	// partitions have been compared. Those that are waiting have changed again since.
 	partitions, waiting feed.Partitions
 }
