@@ -69,7 +69,8 @@ func newLogger(log *slog.Logger) hclog.Logger {
 func (s *sink) Accept(_ string, level hclog.Level, msg string, args ...any) {
 	to := levelOf(level, msg, args)
 	ctx := context.Background()
-	if !s.log.Enabled(ctx, to) || about(args, net.ErrClosed) { // The listener was closed on purpose, at shutdown.
+	// A node that shuts down closes its listener and connections, and cancels its dials.
+	if !s.log.Enabled(ctx, to) || about(args, net.ErrClosed) || about(args, context.Canceled) {
 		return
 	}
 	now := time.Now()

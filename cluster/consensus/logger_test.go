@@ -3,6 +3,7 @@ package consensus
 import (
 	"bytes"
 	"log/slog"
+	"net"
 	"strings"
 	"sync"
 	"testing"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
 
@@ -62,4 +64,16 @@ func TestLevelsOfUsualEvents(t *testing.T) {
 		require.NotContains(t, away, "level=ERROR")
 		require.Less(t, strings.Count(away, "\n"), 60)
 	})
+}
+
+func TestOwnShutdownCausesNoWarning(t *testing.T) {
+	for cause, warns := range map[error]bool{
+		net.ErrClosed:                  false,
+		&rpc.Error{Code: rpc.Canceled}: false,
+		&rpc.Error{Code: rpc.Deadline}: true,
+	} {
+		var log lines
+		newLogger(slog.New(slog.NewTextHandler(&log, nil))).Error("failed to heartbeat to", "peer", "n2", "error", cause)
+		require.Equal(t, warns, strings.Contains(log.take(), "level=WARN"), cause)
+	}
 }
