@@ -17,6 +17,9 @@ import (
 	"github.com/barograph-db/barograph/cluster/loopback"
 )
 
+// spreadGroups is a number of groups of which each node owns some.
+const spreadGroups = 40
+
 // pushedRegion is a cluster or a standalone node that has pushed groups, and changes its release.
 type pushedRegion struct {
 	*region
@@ -81,8 +84,19 @@ func (r *pushedRegion) pushAsTaskManager(job string, id, value int) {
 	r.push(r.nodes[id%len(r.nodes)], http.MethodPut, job, fmt.Sprintf("flink_records{tm_id=\"%d\"} %d\n", id, value))
 }
 
+// awaitOwners waits until every node repeats its groups, which it does only once all agree on the owners. Until then, two nodes may
+// each get some of the pushes to a shared group, and neither sees its processes take turns.
+func (r *pushedRegion) awaitOwners() {
+	for i := range spreadGroups {
+		r.push(r.nodes[0], http.MethodPut, fmt.Sprint("probe/instance/", i), "probe_value 1\n")
+	}
+	r.allReturn(map[string]int{fmt.Sprintf("count(timestamp(probe_value) > %d)", time.Now().Unix()+1): spreadGroups})
+}
+
 // pushGroups pushes groups of several kinds for a job. None of them is repeated until the nodes restart.
 func (r *pushedRegion) pushGroups(job string) {
+	r.awaitOwners()
+
 	// With a short interval, the series that a process leaves out would end before the restart.
 	r.writeInterval("1h")
 	for _, n := range r.nodes {
@@ -133,9 +147,8 @@ func (r *pushedRegion) requireOthersEnd(job string) {
 
 // requireForwarding pushes and deletes groups on one node, and requires that another one has handled some of each as their owner.
 func (r *pushedRegion) requireForwarding(from, owner *regionNode) {
-	const groups = 40 // enough for each node to own some
 	each := func(method, text string) {
-		for i := range groups {
+		for i := range spreadGroups {
 			r.push(from, method, fmt.Sprint("forwarded/instance/", i), text)
 		}
 	}
@@ -148,7 +161,7 @@ func (r *pushedRegion) requireForwarding(from, owner *regionNode) {
 		each(http.MethodPut, fmt.Sprintln("forwarded_value", value))
 		return r.handledPushes(owner, http.StatusOK) > before
 	})
-	r.allReturn(map[string]int{"sum(forwarded_value)": groups * value})
+	r.allReturn(map[string]int{"sum(forwarded_value)": spreadGroups * value})
 
 	before := r.handledPushes(owner, http.StatusAccepted)
 	each(http.MethodDelete, "")
