@@ -88,21 +88,30 @@ func TestShutOutMeanwhile(t *testing.T) {
 	require.Equal(t, after.Epoch, g.Epoch())
 }
 
-// The number of attempts of a write is limited.
+// A write outlasts a burst of placements, but the number of its attempts is limited.
 func TestPlacementsInARow(t *testing.T) {
+	require.NoError(t, writeDuringFences(t, 12))
+	require.ErrorContains(t, writeDuringFences(t, 100), "changes too often")
+}
+
+// writeDuringFences makes a write whose attempts are each overtaken by a new placement, up to a number of them.
+func writeDuringFences(t *testing.T, fences uint64) error {
 	p, _ := moving(t)
+	last := p.Epoch + fences
 	g := newRegion(t, p, nil)
 	refs := g.refs(t, sets(10)...)
 	g.peers[id(1)].set(func(peer *peer) {
 		peer.later = func(answer func()) {
-			next := *p
-			next.Epoch++
-			next.Fence = next.Epoch
-			p = &next
-			g.SetPlacement(p)
+			if p.Epoch < last {
+				next := *p
+				next.Epoch++
+				next.Fence = next.Epoch
+				p = &next
+				g.SetPlacement(p)
+			}
 			go answer()
 		}
 	})
 	_, err := g.write(t, floats(1, refs...))
-	require.ErrorContains(t, err, "changes too often")
+	return err
 }

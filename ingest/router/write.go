@@ -11,8 +11,9 @@ import (
 	"github.com/barograph-db/barograph/storage/frame"
 )
 
-// maxTries is the maximum number of placements with which a write is attempted.
-const maxTries = 5
+// maxTries is the maximum number of placements with which a write is attempted. While small shards move, placements follow each
+// other within milliseconds, and about one repeated attempt in four is overtaken again.
+const maxTries = 20
 
 // replicate writes a frame to its replicas. It starts over if the placement turns out to be outdated.
 func (r *Router) replicate(ctx context.Context, f *frame.Frame) ([]frame.Rejected, error) {
