@@ -238,7 +238,7 @@ func TestOnlyMemberStartsWithoutItsFlags(t *testing.T) {
 			restart := func(with config.ClusterFlags, want string) {
 				m.stop(n)
 				n.cfg.Cluster = with
-				m.start(n)
+				m.startServing(n)
 				m.awaitBody(n, "/api/v1/status/problems", want)
 			}
 
