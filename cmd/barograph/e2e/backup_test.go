@@ -108,10 +108,14 @@ func TestBackupAndRestore(t *testing.T) {
 		for _, size := range d.sizes {
 			t.Run(fmt.Sprintf("%s into %d", d.name, size), func(t *testing.T) {
 				target := newTarget(t, size)
-				t.Log(mustRun(t, d.bucket, "restore", "--from="+d.bucket.URL, "--url=http://"+target.nodes[size-1].web))
+				receiver := target.nodes[size-1]
+				t.Log(mustRun(t, d.bucket, "restore", "--from="+d.bucket.URL, "--url=http://"+receiver.web))
 				restored := time.Now()
+				require.Equal(t, rules, target.text(receiver, "/config/v1/rules"))
 				target.answersAlike(d.comparisons)
-				require.Equal(t, rules, target.text(target.nodes[0], "/config/v1/rules"))
+				for _, n := range target.nodes { // Followers learn of a commit with the leader's next message.
+					eventually(t, 10*time.Second, n.name+" has the rules", func() bool { return target.text(n, "/config/v1/rules") == rules })
+				}
 				target.awaitState(restored)
 			})
 		}
