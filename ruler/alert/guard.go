@@ -53,16 +53,18 @@ func guard(name, text string) (string, error) {
 	return b.String(), nil
 }
 
-func command(function string, args ...int) *parse.CommandNode {
-	c := &parse.CommandNode{NodeType: parse.NodeCommand, Args: []parse.Node{parse.NewIdentifier(function)}}
-	for _, n := range args {
-		c.Args = append(c.Args, &parse.NumberNode{NodeType: parse.NodeNumber, Text: strconv.Itoa(n)})
-	}
-	return c
+func command(function string) *parse.CommandNode {
+	return &parse.CommandNode{NodeType: parse.NodeCommand, Args: []parse.Node{parse.NewIdentifier(function)}}
 }
 
+// action returns a node that prints as the call of a function. It is a text node because, since Go 1.27, printing an action
+// that the parser has not made panics.
 func action(function string, args ...int) parse.Node {
-	return &parse.ActionNode{NodeType: parse.NodeAction, Pipe: &parse.PipeNode{NodeType: parse.NodePipe, Cmds: []*parse.CommandNode{command(function, args...)}}}
+	call := "{{" + function
+	for _, n := range args {
+		call += " " + strconv.Itoa(n)
+	}
+	return &parse.TextNode{NodeType: parse.NodeText, Text: []byte(call + "}}")}
 }
 
 // rewriter guards the nodes of one template, and measures them.
