@@ -260,6 +260,9 @@ func (r *Reader) usual(b *block, text []byte) bool {
 			if bytes.IndexByte(about, '\\') >= 0 || !utf8.Valid(about) {
 				return false
 			}
+			if len(bytes.TrimLeft(about, " \t\x00")) == 0 { // Prometheus' lexer skips these if no text follows.
+				about = nil
+			}
 			b.told = append(b.told, r.families.fact(name, helpField, about))
 			continue
 		}

@@ -287,3 +287,19 @@ func TestMemoryIsBounded(t *testing.T) {
 	require.Less(t, len(r.known.texts), 2000)
 	require.Less(t, len(r.known.series), 2000)
 }
+
+// Prometheus reads a help text of blanks as empty, and keeps the blanks around any other text.
+func TestBlanksInHelp(t *testing.T) {
+	for written, want := range map[string]string{
+		"": "", " ": "", "\t": "", " \t ": "", "\x00": "", " \x00\t": "",
+		" x": " x", "x ": "x ", "\tx\t": "\tx\t", "\x00x": "\x00x", " \r": " \r",
+	} {
+		for _, after := range []string{"", "\n", "\na 1\n"} {
+			body := "# HELP a " + written + after
+			got, err := newReader(Rules{}).Read([]byte(body), text0)
+			require.NoError(t, err, "%q", body)
+			require.Len(t, got.Metadata, 1, "%q", body)
+			require.Equal(t, want, got.Metadata[0].Help, "%q", body)
+		}
+	}
+}
