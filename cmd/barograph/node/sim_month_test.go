@@ -28,9 +28,10 @@ var (
 // failedMonths are the seeds that have found a fault.
 var failedMonths = []uint64{
 	5, 9201, // Current samples shared a request with one that was too old for the receiver.
-	81059934, // Remote write repeated one task for ever while some shards were unreadable.
-	72146747, // An alert resolved after an hour without a quorum, in which only some shards could be written.
-	72146754, // A group whose evaluation had waited for stalled disks skipped the first timestamps after the outage.
+	81059934,  // Remote write repeated one task for ever while some shards were unreadable.
+	72146747,  // An alert resolved after an hour without a quorum, in which only some shards could be written.
+	72146754,  // A group whose evaluation had waited for stalled disks skipped the first timestamps after the outage.
+	352055701, // The checks did not expect that one late write after an outage defers recording rules.
 }
 
 // shortMonth is the schedule that runs by default. It has every procedure and slip, and a few sicknesses.

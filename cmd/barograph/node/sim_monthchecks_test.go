@@ -21,6 +21,8 @@ const (
 	pageTimeout = 7 * time.Minute
 	// maxRuleLag is how old the last evaluation of a rule that is on time can be.
 	maxRuleLag = 2 * monthRuleInterval
+	// backlogWait is how long recording rules are deferred after the last sample of a backlog.
+	backlogWait = 3 * time.Minute
 	// finalizeTimeout is how long an upgrade whose day is over may remain unfinalized. A leader first runs for ten minutes.
 	finalizeTimeout = 12 * time.Minute
 )
@@ -41,7 +43,7 @@ func (m *month) check() {
 
 	m.checkPush(n)
 	m.checkNotifications()
-	m.await("the results of rules from "+n.name, serviceTimeout, func() error { return m.checkRecorded(n) })
+	m.awaitRecorded(n)
 	m.checkBackups()
 	m.abortIfWrong()
 }
@@ -200,6 +202,31 @@ func (m *month) comparePages(alert string, want []string) error {
 		return fmt.Errorf("%s was repeated %d times in %d crashes", alert, repeats, m.model.crashes)
 	}
 	return nil
+}
+
+// awaitRecorded waits for the results of the recording rule. They may take longer only while the cluster waits for a backlog.
+func (m *month) awaitRecorded(n *simNode) {
+	what := "the results of rules from " + n.name
+	var deferred bool
+	m.await(what, serviceTimeout, func() error {
+		if deferred = m.awaitsBacklog(n); deferred {
+			return nil
+		}
+		return m.checkRecorded(n)
+	})
+	if deferred {
+		m.await(what+" after a backlog", backlogWait+serviceTimeout, func() error { return m.checkRecorded(n) })
+	}
+}
+
+// awaitsBacklog reports whether a node defers recording rules after an outage, and a client has given it reason to.
+func (m *month) awaitsBacklog(n *simNode) bool {
+	view, _ := n.running().node.ruling.Load().ledger.View()
+	outage := view.Waiting()
+	if outage == nil || outage.Resumed == 0 || outage.Partial {
+		return false
+	}
+	return slices.ContainsFunc(m.sending.writing, func(c *orderlyClient) bool { return c.lastLate.Load() >= outage.End })
 }
 
 // checkRecorded checks that the recording rule has one right result for each timestamp at which there was a cluster.

@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/golang/snappy"
@@ -21,6 +22,8 @@ import (
 	"github.com/prometheus/prometheus/model/value"
 	"github.com/prometheus/prometheus/prompb"
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/ruler/arrival"
 )
 
 // deliveryTimeout is how long a receiver may wait for its samples once nothing is wrong any more.
@@ -314,6 +317,8 @@ type orderlyClient struct {
 
 	times []int64 // the timestamps that may have been written
 	acked int     // how many of them were acknowledged
+
+	lastLate atomic.Int64 // the end of the last remote write that was late enough for a backlog, in Unix milliseconds
 }
 
 func (c *orderlyClient) labels(i int) []prompb.Label {
@@ -403,6 +408,9 @@ func (c *orderlyClient) write(f *fleet, n *simNode) error {
 	req.Header.Set("Content-Encoding", "snappy")
 	w := httptest.NewRecorder()
 	p.handler.ServeHTTP(w, req)
+	if now := time.Now().UnixMilli(); now-c.times[len(c.times)-1] > arrival.Delay.Milliseconds() {
+		c.lastLate.Store(now)
+	}
 	if w.Code/100 == 4 && w.Code != http.StatusTooManyRequests {
 		f.fail("%s rejects the samples of %s: %d %s", n.name, c.metric, w.Code, w.Body)
 	}
