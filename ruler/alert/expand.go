@@ -167,9 +167,7 @@ func (x *expansion) expand(ctx context.Context, text string, s *promql.Sample, d
 	p := x.templates[text]
 	if p == nil {
 		p = &prepared{}
-		if p.text, p.err = guard(x.name, defs+text); p.err != nil {
-			p.err = errors.New(shorten("error parsing template " + x.name + ": " + p.err.Error()))
-		}
+		p.text, p.err = x.prepare(text)
 		if err := x.memory.Take(int64(len(p.text) + maxErrorLength)); err != nil {
 			return "", err
 		}
@@ -200,20 +198,38 @@ func (x *expansion) expand(ctx context.Context, text string, s *promql.Sample, d
 	return "<error expanding template: " + why + ">", nil
 }
 
+// prepare returns the guarded text of a template.
+func (x *expansion) prepare(text string) (_ string, err error) {
+	defer x.recoverPanic(&err)
+
+	guarded, err := guard(x.name, defs+text)
+	if err != nil {
+		return "", x.parseError(err)
+	}
+	return guarded, nil
+}
+
+// recoverPanic turns a panic into an error, since a user's template must not end the process. It has to be deferred.
+func (x *expansion) recoverPanic(err *error) {
+	if cause := recover(); cause != nil {
+		*err = fmt.Errorf("panic expanding template %s: %v", x.name, cause)
+	}
+}
+
+func (x *expansion) parseError(err error) error {
+	return errors.New(shorten("error parsing template " + x.name + ": " + err.Error()))
+}
+
 // execute runs a template with Prometheus' functions, options and error messages.
 func (x *expansion) execute(p *prepared, data any) (_ string, err error) {
-	defer func() { // A user's template must not end the process.
-		if cause := recover(); cause != nil {
-			err = fmt.Errorf("panic expanding template %s: %v", x.name, cause)
-		}
-	}()
+	defer x.recoverPanic(&err)
 
 	parsed := p.parsed
 	if parsed == nil {
 		functions := functionsOf(template.NewTemplateExpander(x.ctx, "", x.name, nil, model.Time(x.at), x.query, x.URL, nil))
 		parsed, err = texttemplate.New(x.name).Option("missingkey=zero").Funcs(functions).Funcs(x.meter.funcs()).Parse(p.text)
 		if err != nil {
-			p.err = errors.New(shorten("error parsing template " + x.name + ": " + err.Error()))
+			p.err = x.parseError(err)
 			return "", p.err
 		}
 		if p.keep {
