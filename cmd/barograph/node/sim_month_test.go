@@ -25,7 +25,7 @@ var (
 	monthFailed = flag.Bool("month.failed", false, "run TestMonthOfOperations with the seeds that have failed before")
 )
 
-// failedMonths are the seeds that have found a fault.
+// failedMonths are the seeds that have found a fault, in a node or in a check.
 var failedMonths = []uint64{
 	5, 9201, // Current samples shared a request with one that was too old for the receiver.
 	81059934,  // Remote write repeated one task for ever while some shards were unreadable.
