@@ -16,6 +16,7 @@ import (
 	"github.com/barograph-db/barograph/cmd/barograph/access"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/dashboards"
+	"github.com/barograph-db/barograph/cmd/barograph/internal/datadir"
 	"github.com/barograph-db/barograph/cmd/barograph/internal/losses"
 	"github.com/barograph-db/barograph/cmd/barograph/overview"
 	"github.com/barograph-db/barograph/cmd/barograph/problems"
@@ -91,6 +92,7 @@ func (s *stack) components() []component {
 		return []component{{name: "configuration", start: s.awaitUsers}}
 	}
 	list := []component{
+		{name: "data directory", start: s.checkDataDirectory},
 		{name: "membership", start: s.checkMembership},
 		{name: "disk checks", start: s.runFitness},
 		{name: "alarms", start: s.runAlarms},
@@ -143,6 +145,13 @@ func (s *stack) components() []component {
 		)
 	}
 	return append(list, component{name: "API", start: s.serve})
+}
+
+func (s *stack) checkDataDirectory(*scope) error {
+	if err := datadir.Check(s.cfg.disk, s.cfg.Storage.Path); err != nil {
+		return fmt.Errorf("--storage.path=%s: %w", s.cfg.Storage.Path, err)
+	}
+	return nil
 }
 
 func (s *stack) openStorage(c *scope) (err error) {
