@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"iter"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -30,6 +31,9 @@ const (
 	// maxCalls bounds the calls in progress, including abandoned ones, each of which occupies a thread. Further calls wait.
 	maxCalls = 32
 )
+
+// tempName matches only the temporary files that put creates, since a wrong URL may lead to a directory of the user.
+var tempName = regexp.MustCompile("^" + regexp.QuoteMeta(tempPrefix) + "[A-Z2-7]{26,}$")
 
 var errHangs = errors.New("the file system does not respond")
 
@@ -268,7 +272,7 @@ func (d *dir) readDir(parent, start string) ([]string, error) {
 	var keys []string
 	for _, name := range names {
 		key := parent + name
-		if strings.HasPrefix(name, tempPrefix) {
+		if tempName.MatchString(name) {
 			d.removeLeftover(key)
 		}
 		// The root of a mounted file system has a directory lost+found, which only root can read.

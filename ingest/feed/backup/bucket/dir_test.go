@@ -2,6 +2,7 @@ package bucket_test
 
 import (
 	"context"
+	cryptorand "crypto/rand"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -94,7 +95,10 @@ func TestDirectoryCleansUp(t *testing.T) {
 	b := buckettest.Open(t, bucket.Config{URL: root})
 	require.NoError(t, b.Put(t.Context(), "a/b/c", nil))
 	old := time.Now().Add(-25 * time.Hour)
-	for name, modified := range map[string]time.Time{"crashed/.tmp-1": old, "writing/.tmp-2": time.Now(), ".snapshot/x": old, "lost+found/x": old} {
+	temp := ".tmp-" + cryptorand.Text()
+	for name, modified := range map[string]time.Time{
+		"crashed/" + temp: old, "writing/" + temp: time.Now(), ".tmp-report.txt": old, ".snapshot/x": old, "lost+found/x": old,
+	} {
 		name = filepath.Join(root, name)
 		require.NoError(t, os.MkdirAll(filepath.Dir(name), 0o700))
 		require.NoError(t, os.WriteFile(name, nil, 0o600))
@@ -102,7 +106,8 @@ func TestDirectoryCleansUp(t *testing.T) {
 	}
 	require.Equal(t, []string{"a/b/c"}, buckettest.Keys(t, b, ""))
 	require.NoDirExists(t, filepath.Join(root, "crashed"))
-	require.FileExists(t, filepath.Join(root, "writing/.tmp-2"))
+	require.FileExists(t, filepath.Join(root, "writing", temp))
+	require.FileExists(t, filepath.Join(root, ".tmp-report.txt"))
 	require.FileExists(t, filepath.Join(root, ".snapshot/x"))
 
 	require.NoError(t, b.Delete(t.Context(), "a/b/c"))
