@@ -18,7 +18,7 @@ const lastWordsTimeout = 10 * time.Second
 func (n *Node) newFitness() {
 	n.fitness = fitness.NewMonitor(fitness.Options{
 		Disk: n.disk, Dir: n.cfg.Storage.Path, Full: n.monitor.DiskFull,
-		ExitAfter: n.cfg.Cluster.DiskStallTimeout.Or(fitness.DefaultExitAfter), Exit: n.exit, Registerer: n.registry,
+		ExitAfter: n.cfg.Cluster.DiskStallTimeout.Or(fitness.DefaultExitAfter), Exit: n.exitStalled, Registerer: n.registry,
 	})
 	n.monitor.WatchFitness(n.fitness)
 }
@@ -49,14 +49,24 @@ func (n *Node) sendAlarms() {
 	n.alertmanager.SendAlarms(ctx)
 }
 
-// exit ends the process without a shutdown, which would wait for the disk.
-func (n *Node) exit(cause error) {
+func (n *Node) exitStalled(cause error) {
+	n.exit(cause, func() {
+		n.logger.Error("Exiting, since the other nodes can do without this one; see --cluster.disk-stall-timeout", "err", cause)
+	})
+}
+
+func (n *Node) exitReplaced(cause error) {
+	n.exit(cause, func() { n.logger.Error("Exiting, since the data directory was replaced", "err", cause) })
+}
+
+// exit ends the process without a shutdown, which needs the disk.
+func (n *Node) exit(cause error, log func()) {
 	n.sendAlarms()
 
 	logged := make(chan struct{})
 	go func() { // The log may be on the stalled disk.
 		defer close(logged)
-		n.logger.Error("Exiting, since the other nodes can do without this one; see --cluster.disk-stall-timeout", "err", cause)
+		log()
 	}()
 	select {
 	case <-logged:

@@ -21,6 +21,7 @@ import (
 	"github.com/barograph-db/barograph/cmd/barograph/access"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/gctuner"
+	"github.com/barograph-db/barograph/cmd/barograph/internal/datadir"
 	"github.com/barograph-db/barograph/cmd/barograph/internal/fitness"
 	"github.com/barograph-db/barograph/cmd/barograph/page"
 	"github.com/barograph-db/barograph/cmd/barograph/problems"
@@ -50,7 +51,8 @@ type Node struct {
 	registry      prometheus.Registerer
 	gatherer      prometheus.Gatherer
 	monitor       *problems.Monitor
-	disk          *fitness.Disk // equals cfg.disk
+	disk          *fitness.Disk  // equals cfg.disk
+	directory     *datadir.Guard // lies below disk
 	fitness       *fitness.Monitor
 	metrics       *metrics
 	memory        config.Memory
@@ -141,7 +143,8 @@ func newNode(cfg Config, all registry) (_ *Node, err error) {
 		cfg: cfg, logger: cfg.Logger, registry: reg, gatherer: all, started: time.Now().UTC(), memory: cmp.Or(cfg.memory, config.ProcessMemory()), notifier: notifier,
 		clock: clock, discovery: discovery, damages: make(chan storage.DamageInfo, maxDamages),
 	}
-	n.disk = fitness.NewDisk(cfg.disk, n.sendAlarms)
+	n.directory = datadir.NewGuard(cfg.disk, cfg.Storage.Path, n.exitReplaced)
+	n.disk = fitness.NewDisk(n.directory, n.sendAlarms)
 	n.cfg.disk = n.disk
 	n.retention = general.New(general.Options{FS: n.disk, Dir: cfg.Storage.Path, Cluster: cfg.Cluster.Name, Clock: clock, Logger: n.logger})
 	n.scopes = access.LoadScopes(n.disk, cfg.Storage.Path)

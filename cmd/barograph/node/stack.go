@@ -163,7 +163,12 @@ func (s *stack) openStorage(c *scope) (err error) {
 	if err != nil {
 		return fmt.Errorf("--storage.path=%s: %w", s.cfg.Storage.Path, err)
 	}
+	c.onStop(s.directory.Release)
 	c.onStop(s.db.Close)
+	if err := s.directory.Pin(); err != nil {
+		return fmt.Errorf("--storage.path=%s: %w", s.cfg.Storage.Path, err)
+	}
+	c.run(s.directory.Run)
 	s.monitor.WatchCollisions(s.db.Colliding)
 	if err := s.assumeSnapshotVersion(); err != nil {
 		return err

@@ -1,5 +1,8 @@
-// Package datadir keeps a node from starting in one of the folders of a data directory, such as data/rules instead of data.
+// Package datadir protects data from two mistakes with the path of a data directory.
 //
-// Such a node would take the Raft log in rules/store for its own store, or overwrite the file generation in store/. The folders are
-// recognized by their contents, since a mount or a symbolic link hides their names.
+// Check keeps a node from starting one level too deep or too high, such as in data/rules instead of data. It would take the Raft log
+// in rules/store for its own store. The folders are recognized by their contents, since a mount or a symbolic link hides their names.
+//
+// Guard notices that the directory was replaced while the node is running, usually by a copy on a larger disk. Open files stay in the
+// original, while new ones would be created in the copy, so that the next flush would leave neither of them complete.
 package datadir
