@@ -41,8 +41,6 @@ const (
 	UnknownLoss
 	// SnapshotIncomplete means that the store is that of a snapshot whose node had lost samples: see DB.InheritLoss.
 	SnapshotIncomplete
-	// DirectoryReplaced means that this directory took the place of one that was open: see RecordReplacement.
-	DirectoryReplaced
 )
 
 // Synced reports whether samples may be gone that had been on disk.
@@ -67,8 +65,6 @@ func (l Loss) String() string {
 		return "the store was missing"
 	case SnapshotIncomplete:
 		return "the store came from a snapshot that lacked samples"
-	case DirectoryReplaced:
-		return "the data directory was a copy that had replaced the original while the node was running"
 	}
 	return "the record of the cause is corrupt"
 }
@@ -85,12 +81,6 @@ func (db *DB) InheritLoss() error {
 	return writeSideFile(db.opts.FS, db.path(LossFile), uint64(db.loss))
 }
 
-// RecordReplacement records in a directory that it has replaced an open one, and so lacks the samples that were written since it was
-// copied.
-func RecordReplacement(fs vfs.FS, dir string) error {
-	return writeSideFile(fs, fs.PathJoin(dir, LossFile), uint64(DirectoryReplaced))
-}
-
 // RecordedLoss returns the loss in the LossFile of a data directory, which may be open. That is never a tail, or SnapshotRestored.
 func RecordedLoss(fs vfs.FS, dir string) Loss {
 	path := fs.PathJoin(dir, LossFile)
@@ -99,7 +89,7 @@ func RecordedLoss(fs vfs.FS, dir string) Loss {
 	}
 
 	number, err := readSideFile(fs, path)
-	if err != nil || number > uint64(DirectoryReplaced) {
+	if err != nil || number > uint64(SnapshotIncomplete) {
 		return UnknownLoss
 	}
 	return Loss(number)

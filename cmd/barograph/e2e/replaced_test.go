@@ -3,8 +3,10 @@
 package e2e
 
 import (
+	"context"
 	"net/http"
 	"os"
+	"os/exec"
 	"testing"
 	"time"
 
@@ -39,9 +41,12 @@ func TestDataDirectoryIsReplacedWhileTheNodeRuns(t *testing.T) {
 			}
 			require.Equal(t, 1, node.process.cmd.ProcessState.ExitCode())
 
-			node.start("")
-			require.Contains(t, node.get("/api/v1/query?query=after_the_copy[1d]"), "a copy that had replaced the original")
-			node.process.kill()
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			restart := exec.CommandContext(ctx, binary, "serve", "--storage.path="+node.data(), "--web.listen-address="+node.addr)
+			out, err := restart.CombinedOutput()
+			require.Error(t, err)
+			require.Contains(t, string(out), "Put the original back")
 
 			require.NoError(t, os.Remove(node.data()))
 			require.NoError(t, os.Rename(original, node.data()))

@@ -56,7 +56,7 @@ func (n *Node) exitStalled(cause error) {
 }
 
 func (n *Node) exitReplaced(cause error) {
-	n.exit(cause, func() { n.logger.Error("Exiting, since the data directory was replaced", "err", cause) })
+	n.exit(cause, func() { n.logger.Error("Exiting, since the data directory was replaced or deleted", "err", cause) })
 }
 
 // exit ends the process without a shutdown, which needs the disk.

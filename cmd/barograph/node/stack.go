@@ -165,8 +165,8 @@ func (s *stack) openStorage(c *scope) (err error) {
 	}
 	c.onStop(s.directory.Release)
 	c.onStop(s.db.Close)
-	if err := s.directory.Pin(); err != nil {
-		return fmt.Errorf("--storage.path=%s: %w", s.cfg.Storage.Path, err)
+	if err := s.directory.Pin("store", "wal"); err != nil {
+		return err
 	}
 	c.run(s.directory.Run)
 	s.monitor.WatchCollisions(s.db.Colliding)
@@ -242,7 +242,9 @@ func (s *stack) openPeers(c *scope) error {
 	if s.cfg.seedStates != nil {
 		s.cfg.seedStates(s.states)
 	}
+	raftFolder := "raft"
 	if s.cfg.Cluster.Name == "" {
+		raftFolder = standaloneDir
 		if err := s.guard.Save(); err != nil {
 			return err
 		}
@@ -266,6 +268,9 @@ func (s *stack) openPeers(c *scope) error {
 		if err := s.recordMembership(c.shutdown); err != nil { // The disk may be full.
 			s.logger.Warn("Could not record that this node is a member of its cluster; the next start tries again", "err", err)
 		}
+	}
+	if err := s.directory.Pin(raftFolder); err != nil {
+		return err
 	}
 	s.monitor.WatchRaft((*s.versioned.Load()).Group())
 	return s.db.ForgetRestored() // In a cluster, repair has been scheduled for what a snapshot lacks.

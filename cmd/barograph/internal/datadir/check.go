@@ -25,10 +25,17 @@ var folderKinds = []struct {
 }
 
 // databaseFolders are the folders in which a node overwrites and deletes files.
-var databaseFolders = []string{"store", "rules", "raft", "outbox"}
+var databaseFolders = []string{"store", "wal", "rules", "raft", "outbox"}
 
 // Check returns an error if a node must not take dir for its data directory. It changes nothing.
 func Check(fs vfs.FS, dir string) error {
+	for _, folder := range databaseFolders {
+		path := fs.PathJoin(dir, folder)
+		if _, err := fs.Stat(fs.PathJoin(path, replacedFile)); err == nil {
+			return replacedError(path)
+		}
+	}
+
 	// A directory that can't be listed is either new, or fails with a better error when the storage opens it.
 	names, _ := fs.List(dir)
 

@@ -4,5 +4,7 @@
 // in rules/store for its own store. The folders are recognized by their contents, since a mount or a symbolic link hides their names.
 //
 // Guard notices that the directory was replaced while the node is running, usually by a copy on a larger disk. Open files stay in the
-// original, while new ones would be created in the copy, so that the next flush would leave neither of them complete.
+// original, while new ones would be created in the copy, so that the next flush would leave neither of them complete. Guard
+// ends the process first, and leaves a mark in the copy. Check refuses that, so that no supervisor restarts the node on outdated samples,
+// or on a Raft log that lacks acknowledged entries.
 package datadir

@@ -7,72 +7,70 @@ import (
 	"os"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/barograph-db/barograph/storage"
+	"github.com/barograph-db/barograph/cluster/durable"
 )
 
-// pollInterval limits for how long a node accepts writes into a replaced directory, which may be deleted next.
-const pollInterval = time.Second
+const (
+	// pollInterval limits for how long a node accepts writes into a directory that was replaced or deleted.
+	pollInterval = time.Second
+	// replacedFile marks a folder that has replaced one that was in use. Only its existence counts.
+	replacedFile = "replaced"
+)
 
-// pinnedFolders hold the samples. They are watched instead of the data directory, since each can also be replaced on its own.
-var pinnedFolders = []string{"store", "wal"}
-
-// Guard is a file system that refuses to create, rename or remove files once the data directory has been replaced. Its methods may be
-// called concurrently.
+// Guard is a file system that refuses to create, rename or remove files once a folder of the data directory has been replaced or
+// deleted. Its methods may be called concurrently, except that only one goroutine may call Pin and Release.
 type Guard struct {
 	vfs.FS
 	dir  string
 	exit func(cause error)
 
 	pins    atomic.Pointer[[]pin]
-	failure atomic.Pointer[error] // set once the replacement has been recorded
-	record  sync.Once
+	failure atomic.Pointer[error] // set after the replacement has been marked
+	mark    sync.Once
 }
 
-// pin is a folder that is kept open, so that no other one gets its inode.
-type pin struct {
-	path   string
-	folder vfs.File
-}
-
-// NewGuard wraps a file system. It calls exit when it finds dir replaced, which must end the process without a shutdown. The original
-// directory is then as after a crash.
+// NewGuard wraps a file system. It calls exit when a pinned folder of dir is replaced or deleted. That must end the process without
+// a shutdown, which leaves the original as after a crash.
 func NewGuard(fs vfs.FS, dir string, exit func(cause error)) *Guard {
-	return &Guard{FS: fs, dir: dir, exit: exit}
+	g := &Guard{FS: fs, dir: dir, exit: exit}
+	g.pins.Store(new([]pin))
+	return g
 }
 
-// Pin begins to watch the directory, which the storage must have opened. Release must follow, even after an error.
-func (g *Guard) Pin() error {
-	var pins []pin
-	defer func() { g.pins.Store(&pins) }()
-
-	for _, name := range pinnedFolders {
+// Pin begins to watch folders of the directory. It does nothing on a file system without inodes.
+func (g *Guard) Pin(folders ...string) error {
+	for _, name := range folders {
 		path := g.PathJoin(g.dir, name)
 		if _, hasInode := inodeOf(g.Stat(path)); !hasInode {
 			continue
 		}
 		folder, err := g.OpenDir(path)
 		if err != nil {
-			return err
+			return fmt.Errorf("watch the data directory: %w", err)
 		}
-		pins = append(pins, pin{path: path, folder: folder})
+		pins := append(*g.pins.Load(), pin{path: path, folder: folder})
+		g.pins.Store(&pins)
 	}
 	return nil
 }
 
-// Release ends what Pin has begun.
-func (g *Guard) Release() (err error) {
-	for _, p := range *g.pins.Swap(nil) {
-		err = errors.Join(err, p.folder.Close())
+// Release stops watching the folders. It returns an error if one has been moved away, since a copy may be about to take its place.
+func (g *Guard) Release() error {
+	var misplaced, closing error
+	for _, p := range *g.pins.Swap(new([]pin)) {
+		if misplaced == nil && p.state(g.FS) != inPlace {
+			misplaced = fmt.Errorf("%s was moved while the node was running. A copy from before now lacks the latest writes", p.path)
+		}
+		closing = errors.Join(closing, p.folder.Close())
 	}
-	return err
+	return errors.Join(misplaced, closing)
 }
 
-// Run looks for a replacement until ctx ends, since hours can pass before a node creates another file. It must follow Pin.
+// Run checks the folders until ctx ends, since hours can pass before a node creates another file. It must follow the first Pin.
 func (g *Guard) Run(ctx context.Context) error {
 	if len(*g.pins.Load()) == 0 {
 		return nil
@@ -92,44 +90,29 @@ func (g *Guard) Run(ctx context.Context) error {
 	}
 }
 
-// check returns an error if the directory has been replaced.
+// check returns an error if a folder has been replaced or deleted. One that has only been moved still gets all writes, and fails the
+// operations that need its path.
 func (g *Guard) check() error {
 	if failure := g.failure.Load(); failure != nil {
 		return *failure
 	}
-	if pins := g.pins.Load(); pins != nil {
-		for _, p := range *pins {
-			if g.isReplaced(p) {
-				return g.fail(p.path)
-			}
+
+	for _, p := range *g.pins.Load() {
+		if state := p.state(g.FS); state == replaced || state == deleted {
+			return g.fail(p.path, state)
 		}
 	}
 	return nil
 }
 
-// isReplaced reports whether the path leads to another folder. A missing one is left to fail the operations that need it.
-func (g *Guard) isReplaced(p pin) bool {
-	original, hasOriginal := inodeOf(p.folder.Stat())
-	current, hasCurrent := inodeOf(g.Stat(p.path))
-	return hasOriginal && hasCurrent && (original.Dev != current.Dev || original.Ino != current.Ino)
-}
-
-func inodeOf(info vfs.FileInfo, err error) (*syscall.Stat_t, bool) {
-	if err != nil {
-		return nil, false
-	}
-	inode, ok := info.Sys().(*syscall.Stat_t)
-	return inode, ok
-}
-
-// fail records that the replacement lacks samples, and exits. Other callers wait for the record, since their errors can end the
-// process too.
-func (g *Guard) fail(path string) error {
+// fail marks a replacement, and exits. Other callers wait for the mark, since their errors can end the process too.
+func (g *Guard) fail(path string, state folderState) error {
 	isFirst := false
-	g.record.Do(func() {
-		err := fmt.Errorf("%s was replaced while the node was running. Only the original has all samples: "+
-			"put it back, or copy it again now that the node has stopped", path)
-		err = errors.Join(err, storage.RecordReplacement(g.FS, g.dir))
+	g.mark.Do(func() {
+		err := fmt.Errorf("%s was deleted while the node was running. A copy from before now lacks the latest writes", path)
+		if state == replaced {
+			err = errors.Join(replacedError(path), durable.Replace(g.FS, g.PathJoin(path, replacedFile), nil))
+		}
 		g.failure.Store(&err)
 		isFirst = true
 	})
@@ -139,6 +122,11 @@ func (g *Guard) fail(path string) error {
 		g.exit(err)
 	}
 	return err
+}
+
+func replacedError(path string) error {
+	return fmt.Errorf("%s was replaced while the node was running, and only the original has all writes. "+
+		"Put the original back, or copy it again. To give up those writes instead, delete %s/%s", path, path, replacedFile)
 }
 
 // Create implements vfs.FS.

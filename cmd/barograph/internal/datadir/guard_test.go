@@ -1,15 +1,17 @@
 package datadir_test
 
 import (
+	"context"
 	"os"
 	"path/filepath"
+	"runtime"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cmd/barograph/internal/datadir"
-	"github.com/barograph-db/barograph/storage"
 )
 
 // guarded is a pinned data directory, with the causes for which its guard has called exit.
@@ -21,10 +23,11 @@ type guarded struct {
 
 func newGuarded(t *testing.T) *guarded {
 	t.Helper()
-	g := &guarded{dir: filepath.Join(directoryWith(t, "data/store/table", "data/wal/segment", "data/file"), "data")}
+	g := &guarded{dir: filepath.Join(directoryWith(t, "data/store/table", "data/wal/segment", "data/rules/witness", "data/file"), "data")}
 	g.Guard = datadir.NewGuard(vfs.Default, g.dir, func(cause error) { g.exits = append(g.exits, cause) })
-	require.NoError(t, g.Pin())
-	t.Cleanup(func() { require.NoError(t, g.Release()) })
+	require.NoError(t, g.Pin("store", "wal"))
+	require.NoError(t, g.Pin("rules"))
+	t.Cleanup(func() { _ = g.Release() })
 	return g
 }
 
@@ -73,23 +76,40 @@ func TestGuardRefusesEveryChangeToAReplacement(t *testing.T) {
 			require.FileExists(t, existing)
 			require.NoFileExists(t, added)
 			require.NoDirExists(t, added)
-			require.Equal(t, storage.DirectoryReplaced, storage.RecordedLoss(vfs.Default, g.dir))
-			require.Equal(t, storage.NoLoss, storage.RecordedLoss(vfs.Default, original))
+			require.ErrorContains(t, datadir.Check(vfs.Default, g.dir), "delete "+filepath.Join(g.dir, "store", "replaced"))
+			require.NoError(t, datadir.Check(vfs.Default, original))
 		})
 	}
 }
 
 func TestGuardWatchesEachFolder(t *testing.T) {
-	for _, folder := range []string{"store", "wal"} {
+	for _, folder := range []string{"store", "wal", "rules"} {
 		g := newGuarded(t)
 		path := filepath.Join(g.dir, folder)
 
 		// A file system may give the inode of a deleted folder to the next one.
-		require.NoError(t, os.RemoveAll(replaceByCopy(t, path)))
-		replaceByCopy(t, path)
+		require.NoError(t, os.RemoveAll(path))
+		require.NoError(t, os.Mkdir(path, 0o750))
 
 		require.ErrorContains(t, g.Remove(filepath.Join(g.dir, "file")), path+" was replaced")
+		require.ErrorContains(t, datadir.Check(vfs.Default, g.dir), path+" was replaced")
+		require.NoError(t, os.Remove(filepath.Join(path, "replaced")))
+		require.NoError(t, datadir.Check(vfs.Default, g.dir))
 	}
+}
+
+func TestGuardNoticesADeletion(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("only Linux reports that an open directory has no links left")
+	}
+	g := newGuarded(t)
+	require.NoError(t, os.RemoveAll(g.dir))
+
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	require.ErrorContains(t, g.Run(ctx), "was deleted while the node was running")
+	require.Len(t, g.exits, 1)
+	require.NoDirExists(t, g.dir)
 }
 
 func TestGuardAcceptsAnotherWayToTheSameDirectory(t *testing.T) {
@@ -100,4 +120,11 @@ func TestGuardAcceptsAnotherWayToTheSameDirectory(t *testing.T) {
 	require.NoError(t, os.Symlink(g.dir+".moved", g.dir))
 	require.NoError(t, g.Remove(filepath.Join(g.dir, "file")))
 	require.Empty(t, g.exits)
+	require.NoError(t, g.Release())
+}
+
+func TestReleaseReportsAMove(t *testing.T) {
+	g := newGuarded(t)
+	require.NoError(t, os.Rename(g.dir, g.dir+".moved"))
+	require.ErrorContains(t, g.Release(), "was moved while the node was running")
 }
