@@ -168,6 +168,12 @@ func (s *survey) gaps() (gaps []placement.Gap) {
 		gaps = append(gaps, placement.Gap{Node: id, Shards: shards, Span: series.Span{Mint: oldest, Maxt: before - 1}, Kind: kind})
 	}
 	for _, n := range s.placement.Nodes {
+		// As in oldest, nobody expects expired samples of a node that is down. Other nodes can have a few, because a copy takes
+		// whole chunks, and backups would otherwise wait for the rest.
+		if s.holders[n.ID] && !s.alive(n.ID) && s.retained > oldest && !s.unsureOfDate {
+			add(n.ID, nil, s.retained, placement.Expired)
+		}
+
 		a := s.announced[n.ID]
 		if a == nil {
 			continue

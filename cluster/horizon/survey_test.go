@@ -54,6 +54,30 @@ func TestHorizonLastsWhileOlderSamplesMayExist(t *testing.T) {
 	}
 }
 
+// This node has copied its shards from the start of the retention on day 5, but one of the chunks began on day 1.
+func TestNodeThatIsDownHasNoExpiredSamples(t *testing.T) {
+	for name, c := range map[string]struct {
+		other               *announcement
+		alive, unsureOfDate bool
+		hasGap              bool
+	}{
+		"it was shut down":        {hasGap: true},
+		"it has crashed":          {other: &announcement{record{Before: none}, days(1)}, hasGap: true},
+		"it is alive":             {other: &announcement{record{Before: none}, days(1)}, alive: true},
+		"the date is unconfirmed": {unsureOfDate: true},
+	} {
+		s := newSurvey(t, c.other, c.alive)
+		s.announced[self], s.unsureOfDate = &announcement{record{Before: days(5)}, days(1)}, c.unsureOfDate
+
+		expired := series.Span{Mint: days(1), Maxt: days(5) - 1}
+		want := []placement.Gap{{Node: self, Span: expired, Kind: placement.Expired}}
+		if c.hasGap {
+			want = append(want, placement.Gap{Node: other, Span: expired, Kind: placement.Expired})
+		}
+		require.ElementsMatch(t, want, s.gaps(), name)
+	}
+}
+
 func TestHorizonOutlastsTheFirstAnnouncement(t *testing.T) {
 	s := newSurvey(t, &announcement{record{Before: none}, days(20)}, true)
 	s.settling, s.recentOldest = true, days(10)

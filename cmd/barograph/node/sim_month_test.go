@@ -32,6 +32,7 @@ var failedMonths = []uint64{
 	72146747,  // An alert resolved after an hour without a quorum, in which only some shards could be written.
 	72146754,  // A group whose evaluation had waited for stalled disks skipped the first timestamps after the outage.
 	352055701, // The checks did not expect that one late write after an outage defers recording rules.
+	444078380, // Backups waited for a node that was down, for the sake of samples that had expired.
 }
 
 // shortMonth is the schedule that runs by default. It has every procedure and slip, and a few sicknesses.
