@@ -59,7 +59,7 @@ help:
 	@awk -F ':.*## ' '/^##@ / { printf "%s%s\n", gap, substr($$0, 5); gap = "\n" } /^[a-z-]+:.*## / { printf "  %-18s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 go:
-	@command -v $(GO) >/dev/null || { echo "Go 1.26.7 or newer is needed to build Barograph: https://go.dev/dl/ (or set GO=/path/to/go)" >&2; exit 1; }
+	@command -v $(GO) >/dev/null || { echo "Go 1.27.4 or newer is needed to build Barograph: https://go.dev/dl/ (or set GO=/path/to/go)" >&2; exit 1; }
 
 build: go ## build bin/barograph, with service discovery for Kubernetes; TAGS=all_sd adds that of all clouds
 	$(GO) build -tags '$(BUILD_TAGS)' -ldflags '$(LDFLAGS)' -o bin/ ./cmd/barograph ./cmd/barotool

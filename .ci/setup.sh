@@ -77,10 +77,9 @@ from_conda() {
 	fi
 }
 
-# Vite needs Node.js 20.19, or 22.12 and newer.
+# The web UI needs Node.js 26 or newer.
 node_is_usable() {
-	command -v npm >/dev/null &&
-		node -e 'const [a, b] = process.versions.node.split(".").map(Number); process.exit(a > 22 || (a == 22 && b >= 12) || (a == 20 && b >= 19) ? 0 : 1)'
+	command -v npm >/dev/null && node -e 'process.exit(parseInt(process.versions.node) >= 26 ? 0 : 1)'
 }
 
 # prepare [PACKAGE]... installs what .ci/run needs, and further Debian packages.
@@ -92,7 +91,7 @@ prepare() {
 	from_debian "${BASE_PROGRAMS[@]}" "$@"
 	if ! node_is_usable; then
 		export PATH="$CACHE/node/bin:$PATH"
-		node_is_usable || from_conda "$CACHE/node" 'nodejs>=22.12,<23'
+		node_is_usable || from_conda "$CACHE/node" 'nodejs>=26,<27'
 		hash -r
 	fi
 

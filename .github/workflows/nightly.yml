@@ -17,7 +17,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 300
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       # Tests create network namespaces and mount file systems.
       options: --privileged --init
     env:
@@ -55,6 +55,6 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: '1.26'
+          go-version: '1.27'
           check-latest: true
       - run: go run golang.org/x/vuln/cmd/govulncheck@latest -tags enable_kubernetes_sd ./...

@@ -8,7 +8,7 @@
 //
 // # Changing it
 //
-// With Node.js 20 or newer, `make page` builds the files again. They are part of the repository, so that a node can be
+// With Node.js 26 or newer, `make page` builds the files again. They are part of the repository, so that a node can be
 // built with Go alone. `make check` compares them with the sources. `npm run dev` shows changes as files are saved,
 // beside a node on port 11013.
 //

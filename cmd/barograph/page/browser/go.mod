@@ -1,11 +1,11 @@
 module github.com/barograph-db/barograph/cmd/barograph/page/browser
 
-go 1.26.7
+go 1.27.4
 
 require (
 	github.com/barograph-db/barograph v0.0.0
-	github.com/chromedp/cdproto v0.161.4
-	github.com/chromedp/chromedp v0.24.8
+	github.com/chromedp/cdproto v0.162.8
+	github.com/chromedp/chromedp v0.25.0
 	github.com/stretchr/testify v1.12.1
 )
 
