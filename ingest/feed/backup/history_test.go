@@ -73,6 +73,37 @@ func TestRollback(t *testing.T) {
 	}
 }
 
+// The catalog tells a cluster that was rolled back which of its deletions the backup has applied. Without it, a deletion must not
+// be applied again, because it would hide the samples that were written after it.
+func TestRollbackWithoutCatalog(t *testing.T) {
+	for _, restart := range []bool{false, true} {
+		inWorld(t, 1, func(w *world) {
+			w.backedUp()
+			w.delete(seriesName(0), past(2*days, 0))
+			old := w.copyDisk()
+			w.now(0)
+			w.putDisk(old) // From now on, only the catalog has the number of that deletion.
+			w.startAll()
+			w.write(time.Now().Add(-days - time.Minute))
+			w.now(0)
+			want := w.truth()
+
+			w.stopAll()
+			w.loseObjects("catalogs/")
+			if restart { // This writes a new catalog.
+				w.startAll()
+				w.now(0)
+			}
+			for range 2 {
+				w.putDisk(old)
+				w.startAll()
+				require.Len(w.t, w.now(0).Warnings, 1)
+				w.requireSame(want, w.restored(math.MaxInt64))
+			}
+		})
+	}
+}
+
 func TestFork(t *testing.T) {
 	testenv.NoRace(t)
 	inWorld(t, 1, func(w *world) {

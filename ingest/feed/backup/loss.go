@@ -25,6 +25,8 @@ type expectation struct {
 	Deleted uint64           `json:"deleted,omitempty"`
 	// Suspect is set if sufficient counts prove nothing: a node may have lost samples in a restart, and have taken others since.
 	Suspect bool `json:"suspect,omitempty"`
+	// Retained is set if the cluster is known to have lost some of the samples. Only the objects can show that they are back.
+	Retained bool `json:"retained,omitempty"`
 	// Compared is set if the task's digest is that of this segment.
 	Compared bool `json:"compared,omitempty"`
 }
@@ -42,11 +44,9 @@ func (c contents) expect(t *task, deletions []catalog.Deletion, corrections []fe
 		key, parts := seg.Objects[0].Key, seg.Partitions.And(t.Partitions)
 		e := expectation{
 			Key: key, Range: seg.Range, Newest: newest(seg), Objects: seg.Objects, Deleted: seg.Deleted,
-			Suspect: seg.Retained != 0 || !trusted[key], Compared: t.Have != nil && t.Have == seg.Digest,
+			Suspect: seg.Retained != 0 || !trusted[key], Retained: seg.Retained != 0, Compared: t.Have != nil && t.Have == seg.Digest,
 		}
-		if e.Maxt > seg.ReadAt { // Samples that arrived later must not make up for lost ones.
-			e.Maxt = e.Newest
-		}
+		e.Maxt = min(e.Maxt, e.Newest) // Newer samples must not make up for lost ones.
 		for _, n := range seg.Counts {
 			if !parts.And(feed.OnePartition(series.Shard(n.Part))).Empty() {
 				e.Counts = append(e.Counts, n)

@@ -89,9 +89,7 @@ func TestRequestedBackupFindsMissingObjects(t *testing.T) {
 		inWorld(t, 2, func(w *world) {
 			w.faults.locked.Store(new(""))
 			w.backedUp()
-			for _, key := range w.keys("data/") {
-				require.NoError(w.t, w.bucket.Delete(w.t.Context(), w.archive.Path(key)))
-			}
+			w.loseObjects("data/")
 			if restart {
 				w.restart()
 			}
@@ -122,6 +120,55 @@ func TestSamplesThatAreLostTwice(t *testing.T) {
 			require.True(w.t, ok)
 			require.NotEmpty(w.t, got[seriesName(1)], "the other days are kept")
 		})
+	}
+}
+
+// Without the bucket's objects, only counts can show a loss. Newer samples must not make up for it, even if the objects bear a
+// time in the future.
+func TestNewerSamplesHideNoLoss(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.backedUp()
+		w.live(10 * time.Minute)
+		w.skew.Store(int64(10 * days))
+		w.now(0)
+		w.skew.Store(0)
+
+		w.stopAll()
+		w.remove(seriesName(1), past(5*time.Minute, 0))
+		w.loseObjects("data/2000-01-01/")
+		w.live(10 * time.Minute)
+		w.startAll()
+
+		_, err := w.request(Request{})
+		require.ErrorIs(w.t, err, errVanished)
+	})
+}
+
+// Once a loss is known, late samples of the same time range must not make up for it either.
+func TestLateSamplesHideNoKnownLoss(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.backedUp()
+		w.remove(seriesName(1), past(13*time.Hour, 12*time.Hour))
+		w.loseObjects("data/")
+		_, err := w.request(Request{})
+		require.ErrorIs(w.t, err, errVanished)
+
+		for i := range 10 {
+			w.write(time.Now().Add(-14*time.Hour + time.Duration(i+1)*time.Minute))
+		}
+
+		_, err = w.request(Request{})
+		require.ErrorIs(w.t, err, errVanished)
+	})
+}
+
+// loseObjects deletes all objects in a directory of the archive.
+func (w *world) loseObjects(dir string) {
+	w.t.Helper()
+	keys := w.keys(dir)
+	require.NotEmpty(w.t, keys)
+	for _, key := range keys {
+		require.NoError(w.t, w.bucket.Delete(w.t.Context(), w.archive.Path(key)))
 	}
 }
 

@@ -111,11 +111,24 @@ func (b *Backup) open(ctx context.Context, d *destination, startOver bool) (*ses
 	if err != nil {
 		return nil, err
 	}
-	if origin == adopted || !intact {
+	adopts := origin == adopted || !intact
+	if s.last.Catalog == (archive.Ref{}) {
+		s.recoverDeletions(adopts)
+	}
+	if adopts {
 		return s, s.adopt(ctx, from)
 	}
 	s.checkpoint.Manifest = from.Key
 	return s, nil
+}
+
+// recoverDeletions takes the deletions of a lost catalog from the cluster. After a rollback, they would otherwise pass for new
+// ones, and hide the samples that were written after them. The cluster's numbers hide none of those, since they are never higher
+// than the backup's.
+func (s *session) recoverDeletions(adopts bool) {
+	s.catalog.Deletions = slices.DeleteFunc(s.opts.Changes.Deletions.All(), func(d catalog.Deletion) bool {
+		return !adopts && d.Number > s.checkpoint.Renumbering.Known // Each round adds these.
+	})
 }
 
 // start writes an empty manifest into a location without backups. Only this may create the cluster's directory.

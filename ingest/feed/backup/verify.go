@@ -34,6 +34,9 @@ func (c *copier) lostParts(ctx context.Context, e expectation, r result) (lost f
 		saved, err := c.archive.Series(ctx, o, nil)
 		if archive.IsLost(err) {
 			lost = lost.With(short)
+			if e.Retained {
+				lost = lost.With(doubtful)
+			}
 			continue
 		} else if err != nil {
 			return lost, err
