@@ -142,9 +142,12 @@ type renumbering struct {
 	Offset uint64 `json:"offset,omitempty"`
 }
 
-// renumber returns the renumbering for a backup that the cluster adopts. The backup has the deletions in saved, and has
-// dropped those up to the time oldest. last is the number of the cluster's last deletion.
-func (c contents) renumber(saved, cluster []catalog.Deletion, last uint64, oldest int64) renumbering {
+// renumber returns the renumbering for a backup that the cluster adopts. The backup has the deletions in saved, and was written
+// until the time latest. last is the number of the cluster's last deletion.
+//
+// A deletion from before that time is never applied, even if the catalog lacks it, since the backup may have samples that were
+// written after it. If it has the deleted ones instead, they are reported as lost.
+func (c contents) renumber(saved, cluster []catalog.Deletion, last uint64, latest int64) renumbering {
 	type request struct{ at, mint, maxt int64 }
 	highest, requests := uint64(0), map[request][][]series.KeptMatcher{}
 	for seg := range c.overlapping(series.Always()) {
@@ -157,7 +160,7 @@ func (c contents) renumber(saved, cluster []catalog.Deletion, last uint64, oldes
 	known := last
 	for _, d := range slices.Backward(cluster) {
 		same := func(matchers []series.KeptMatcher) bool { return slices.Equal(matchers, d.Matchers) }
-		if d.At <= oldest || slices.ContainsFunc(requests[request{d.At, d.Mint, d.Maxt}], same) {
+		if d.At < latest || slices.ContainsFunc(requests[request{d.At, d.Mint, d.Maxt}], same) {
 			break
 		}
 		known = d.Number - 1

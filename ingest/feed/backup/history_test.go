@@ -73,8 +73,8 @@ func TestRollback(t *testing.T) {
 	}
 }
 
-// The catalog tells a cluster that was rolled back which of its deletions the backup has applied. Without it, a deletion must not
-// be applied again, because it would hide the samples that were written after it.
+// A cluster that was rolled back must not apply a deletion again that the catalog has lost, because that would hide the samples
+// that were written after it.
 func TestRollbackWithoutCatalog(t *testing.T) {
 	for _, restart := range []bool{false, true} {
 		inWorld(t, 1, func(w *world) {
@@ -84,6 +84,7 @@ func TestRollbackWithoutCatalog(t *testing.T) {
 			w.now(0)
 			w.putDisk(old) // From now on, only the catalog has the number of that deletion.
 			w.startAll()
+			w.live(time.Minute)
 			w.write(time.Now().Add(-days - time.Minute))
 			w.now(0)
 			want := w.truth()
@@ -150,6 +151,31 @@ func TestFork(t *testing.T) {
 		}
 		require.Equal(w.t, w.manifests(), w.cluster().Entries, "the other branch is pruned")
 		require.Less(w.t, len(w.manifests()), 30)
+	})
+}
+
+// A restore of an earlier time must not get a clone's backup in place of one whose manifest is lost.
+func TestLostManifestBesideAClone(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.backedUp()
+		clone := w.clone(w.copyDisk())
+		clone.write(time.Now().Add(-time.Second))
+		clone.now(0)
+		clone.stopAll()
+		want, asOf := w.truth(), time.Now().UnixMilli()
+
+		w.live(time.Minute)
+		_, err := w.request(Request{ResolveFork: true})
+		require.NoError(w.t, err)
+		lost := w.status().Manifest
+		w.now(0)
+		require.NoError(w.t, w.bucket.Delete(w.t.Context(), w.archive.Path(lost)))
+
+		for range 2 {
+			w.requireSame(want, w.restored(asOf))
+			w.restart()
+			w.now(0)
+		}
 	})
 }
 

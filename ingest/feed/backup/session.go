@@ -107,28 +107,16 @@ func (b *Backup) open(ctx context.Context, d *destination, startOver bool) (*ses
 	case empty:
 		return s, s.start(ctx, d.bucket)
 	}
-	intact, err := s.loadLine(ctx, h.Line(from), startOver)
+	line := h.Line(from)
+	intact, err := s.loadLine(ctx, line, startOver)
 	if err != nil {
 		return nil, err
 	}
-	adopts := origin == adopted || !intact
-	if s.last.Catalog == (archive.Ref{}) {
-		s.recoverDeletions(adopts)
-	}
-	if adopts {
-		return s, s.adopt(ctx, from)
+	if origin == adopted || !intact {
+		return s, s.adopt(ctx, from, line.Latest())
 	}
 	s.checkpoint.Manifest = from.Key
 	return s, nil
-}
-
-// recoverDeletions takes the deletions of a lost catalog from the cluster. After a rollback, they would otherwise pass for new
-// ones, and hide the samples that were written after them. The cluster's numbers hide none of those, since they are never higher
-// than the backup's.
-func (s *session) recoverDeletions(adopts bool) {
-	s.catalog.Deletions = slices.DeleteFunc(s.opts.Changes.Deletions.All(), func(d catalog.Deletion) bool {
-		return !adopts && d.Number > s.checkpoint.Renumbering.Known // Each round adds these.
-	})
 }
 
 // start writes an empty manifest into a location without backups. Only this may create the cluster's directory.
@@ -140,15 +128,15 @@ func (s *session) start(ctx context.Context, b bucket.Bucket) error {
 	return s.commit(ctx, archive.Manifest{}, nil, false)
 }
 
-// adopt commits a cursor from which everything is compared with the contents that have been loaded.
-func (s *session) adopt(ctx context.Context, e archive.Entry) error {
+// adopt commits a cursor from which everything is compared with the contents that have been loaded. latest is the latest time
+// of the manifest and its predecessors.
+func (s *session) adopt(ctx context.Context, e archive.Entry, latest int64) error {
 	s.opts.Logger.Warn("This cluster does not remember the newest backup, perhaps because it was rolled back; comparing all samples, "+
 		"and keeping those that it lacks", "url", s.location, "manifest", e.Key)
-	keep := max(s.keep(), s.election().keep)
-	last, oldest := s.lastDeletion(), min(s.last.Time, s.now())-keep.Milliseconds()
+	last := s.lastDeletion()
 	s.cursor, s.checkpoint = feed.Cursor{}, checkpoint{
 		Manifest: e.Key, Location: s.location, Began: s.now(), CompleteAt: s.last.CompleteAt, Reached: s.checkpoint.Reached,
-		Renumbering: s.contents.renumber(s.catalog.Deletions, s.opts.Changes.Deletions.All(), last, oldest),
+		Renumbering: s.contents.renumber(s.catalog.Deletions, s.opts.Changes.Deletions.All(), last, latest),
 		Settings:    s.checkpoint.Settings, Keep: s.checkpoint.Keep,
 	}
 	return s.propose(ctx, s.cursor, s.checkpoint)
@@ -269,6 +257,9 @@ func (s *session) putManifest(ctx context.Context, m *archive.Manifest, resolve 
 	switch last := h.Last(); {
 	case last.Number > 0:
 		p.link(m, h, parent, resolve)
+		if found {
+			m.Foreign = h.Foreign(h.Line(parent, s.last.Foreign...))
+		}
 	case s.opts.Peers.AllSupport(protocol.NumberedBackups):
 		p.link(m, h, parent, resolve)
 		if err := s.archive.PutMarker(ctx, max(m.Time-1, last.Time+1)); err != nil {

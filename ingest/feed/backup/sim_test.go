@@ -239,6 +239,10 @@ func (s *badDays) loseObject() {
 	if all = slices.DeleteFunc(all, func(key string) bool { return !strings.HasPrefix(key, dir) }); len(all) > 0 {
 		key := all[len(all)-1-s.rng.IntN(len(all))>>s.rng.IntN(6)]
 		s.t.Log(key)
+		own, _ := archive.ParseEntry(s.status().Manifest)
+		if newest := s.manifests().Last(); key == newest.Key && own.Number < newest.Number && s.promised(newest) {
+			s.due, s.promises = nil, nil // A rollback has erased the cluster's memory of this backup, so no trace of it is left.
+		}
 		require.NoError(s.t, s.bucket.Delete(s.t.Context(), s.archive.Path(key)))
 		if key == s.status().Manifest { // Only the cluster knows of it now, and a rollback would erase that too.
 			_, err := s.request(Request{})
@@ -246,6 +250,10 @@ func (s *badDays) loseObject() {
 			s.repair()
 		}
 	}
+}
+
+func (s *badDays) promised(e archive.Entry) bool {
+	return slices.ContainsFunc(s.promises, func(p promise) bool { return p.Entry == e })
 }
 
 // jump sets the clocks wrong for some minutes, perhaps from a start on.

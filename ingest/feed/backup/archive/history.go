@@ -5,8 +5,12 @@ import (
 	"slices"
 )
 
-// branchDigits is how many digits of a manifest's hash identify a branch.
-const branchDigits = 8
+const (
+	// branchDigits is how many digits of a manifest's hash identify a branch.
+	branchDigits = 8
+	// maxForeign bounds Manifest.Foreign, which grows for as long as a clone writes.
+	maxForeign = 1000
+)
 
 // ErrForked means that a history has several branches.
 var ErrForked = errors.New("the backups have forked, because more than one cluster has written them under the same ID")
@@ -21,6 +25,15 @@ func (h History) Last() Entry {
 		return Entry{}
 	}
 	return h[len(h)-1]
+}
+
+// Latest returns the latest time of any entry, or 0 if there is none. If a clock was wrong, it is not that of the last one.
+func (h History) Latest() int64 {
+	var latest int64
+	for _, e := range h {
+		latest = max(latest, e.Time)
+	}
+	return latest
 }
 
 // Has reports whether an entry is in the history.
@@ -61,8 +74,9 @@ func (h History) Heads() (heads History) {
 	return heads
 }
 
-// Line returns a manifest with its predecessors. Where one has been pruned, the next older manifest takes its place.
-func (h History) Line(head Entry) (line History) {
+// Line returns a manifest with its predecessors. Where one has been pruned or lost, the next older manifest takes its place,
+// unless its hash is in foreign.
+func (h History) Line(head Entry, foreign ...string) (line History) {
 	position := make(map[string]int, len(h))
 	for i, e := range h {
 		position[e.hash] = i
@@ -74,12 +88,23 @@ func (h History) Line(head Entry) (line History) {
 			i = parent
 			continue
 		}
-		for i--; i >= 0 && e.Number > 0 && h[i].Number == e.Number; {
+		for i--; i >= 0 && (e.Number > 0 && h[i].Number == e.Number || slices.Contains(foreign, h[i].hash)); {
 			i--
 		}
 	}
 	slices.Reverse(line)
 	return line
+}
+
+// Foreign returns the hashes of the newest manifests that are not on a line.
+func (h History) Foreign(line History) []string {
+	var hashes []string
+	for _, e := range h {
+		if !line.Has(e) {
+			hashes = append(hashes, e.hash)
+		}
+	}
+	return hashes[max(len(hashes)-maxForeign, 0):]
 }
 
 // Branch is the line of a head.

@@ -44,6 +44,9 @@ type Manifest struct {
 	Parent string `json:"parent,omitempty"`
 	// Forked is set if the writer has seen the head of another branch, and has left that open.
 	Forked bool `json:"forked,omitempty"`
+	// Foreign has the hashes of manifests of other branches, which must not stand in for a lost predecessor. Release 0.7.0
+	// ignores it.
+	Foreign []string `json:"foreign,omitempty"`
 
 	// Retention is how long the cluster keeps samples in any form, in milliseconds; 0 if that is unknown.
 	Retention int64 `json:"retention,omitempty"`

@@ -97,14 +97,10 @@ func (s *Source) Clusters(ctx context.Context) ([]*Cluster, error) {
 			continue
 		}
 		c.Branches = history.Branches()
-		c.Entries = c.Branches[len(c.Branches)-1].History
-		err = c.walk(ctx, len(c.Entries)-1, func(m *archive.Manifest) (bool, error) {
-			c.Name, c.Region = m.Name, m.Region
-			c.Followed, c.Drill = m.Followed, m.Drill
-			return true, nil
-		})
-		if err != nil && !errors.Is(err, archive.ErrNewer) { // That must not hide the other clusters.
-			return nil, err
+		for i := range c.Branches {
+			if err := c.readBranch(ctx, history, &c.Branches[i]); err != nil {
+				return nil, err
+			}
 		}
 		all = append(all, c)
 	}
@@ -116,6 +112,22 @@ func (s *Source) Clusters(ctx context.Context) ([]*Cluster, error) {
 	}
 	slices.SortStableFunc(all, func(a, b *Cluster) int { return cmp.Compare(a.Newest(), b.Newest()) })
 	return all, nil
+}
+
+// readBranch corrects a branch by its newest readable manifest, and makes it the one that the cluster describes.
+func (c *Cluster) readBranch(ctx context.Context, history archive.History, b *archive.Branch) error {
+	c.Entries = b.History
+	err := c.walk(ctx, len(c.Entries)-1, func(m *archive.Manifest) (bool, error) {
+		c.Name, c.Region = m.Name, m.Region
+		c.Followed, c.Drill = m.Followed, m.Drill
+		b.History = history.Line(b.Last(), m.Foreign...)
+		return true, nil
+	})
+	c.Entries = b.History
+	if errors.Is(err, archive.ErrNewer) { // That must not hide the other clusters.
+		return nil
+	}
+	return err
 }
 
 // walk calls visit with the readable manifests from Entries[from] back to the oldest one, until it is done.
