@@ -27,8 +27,6 @@ type checkpoint struct {
 	Renumbering renumbering `json:"renumbering,omitzero"`
 	// Reached is a time that the last round knew to have passed, even if its clock was ahead.
 	Reached int64 `json:"reached,omitempty"`
-	// SetBack is set from when the clock jumps back until it jumps ahead.
-	SetBack bool `json:"setBack,omitempty"`
 
 	// Forked is that of the manifest. Loss covers the samples that it has and the cluster has lost. Unshared counts the nodes
 	// that do not see it.
@@ -63,17 +61,6 @@ func (p checkpoint) own(h archive.History) (archive.Entry, bool) {
 		}
 	}
 	return own, true
-}
-
-// skipped notes the time of a round and that of the previous one. A round ignores changes that lie over an hour ahead, so when
-// a clock that was behind is corrected, skipped returns the times in between.
-func (p *checkpoint) skipped(previous, now int64) []series.Span {
-	if p.SetBack && now > previous+hour {
-		p.SetBack = false
-		return []series.Span{{Mint: previous, Maxt: now}}
-	}
-	p.SetBack = p.SetBack || previous != 0 && now < previous-hour
-	return nil
 }
 
 // origin says how a session relates to the manifests that it finds.

@@ -3,6 +3,7 @@ package backup
 import (
 	"time"
 
+	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/wallclock"
 )
 
@@ -43,4 +44,13 @@ func (c *clock) read(now int64) (reached int64, settled bool) {
 func (b *Backup) reached(now int64) (reached int64, settled bool) {
 	reached, settled = b.clock.read(now)
 	return b.opts.Clock.Reached(time.UnixMilli(reached)).UnixMilli(), settled
+}
+
+// skipped returns the times between the previous round and this one, if that is over an hour. A round ignores changes that lie
+// so far ahead, and the clock may have been behind.
+func skipped(previous, now int64) []series.Span {
+	if previous == 0 || now <= previous+hour {
+		return nil
+	}
+	return []series.Span{{Mint: previous, Maxt: now}}
 }

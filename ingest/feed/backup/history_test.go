@@ -239,6 +239,33 @@ func TestClockJumps(t *testing.T) {
 	}
 }
 
+// The first round, and the first one after a rollback, have no earlier one that would show that the clock is behind. Nor does a
+// pause between two rounds show that it has been corrected.
+func TestFirstRoundWithAClockThatIsBehind(t *testing.T) {
+	for _, rollback := range []bool{false, true} {
+		inWorld(t, 1, func(w *world) {
+			if rollback {
+				w.backedUp()
+				old := w.copyDisk()
+				w.now(0)
+				w.putDisk(old)
+			}
+			w.live(10 * time.Minute)
+			w.skew.Store(-int64(10 * days))
+			w.startAll()
+			w.now(0)
+			w.stopAll()
+			time.Sleep(2 * time.Hour)
+			w.startAll()
+			w.now(0)
+
+			w.skew.Store(0)
+			w.now(0)
+			w.requireCurrent()
+		})
+	}
+}
+
 // testdata/0.3.0 was written by that release. It has five samples of three series, the last of which was then deleted.
 func TestBackupOfRelease030(t *testing.T) {
 	const (

@@ -127,7 +127,7 @@ func (s *session) begin(ctx context.Context, request *Request) (postponed bool, 
 	}
 	maps.DeleteFunc(s.unshared, func(id placement.NodeID, _ bool) bool { return !s.opts.Peers.Alive(id) })
 	n.lost, s.lost = s.lost, nil
-	n.Changed = append(n.Changed, s.checkpoint.skipped(s.cursor.At, cal.now)...)
+	n.Changed = append(n.Changed, skipped(s.cursor.At, cal.now)...)
 	s.cursor = s.contents.learn(s.cursor, n, cal)
 	s.todo = s.cursor
 	clear(s.failed)
