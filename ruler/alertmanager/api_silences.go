@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 
@@ -223,7 +223,8 @@ func (a *Alertmanager) acknowledge(r *request) (any, error) {
 }
 
 func (a *Alertmanager) setSilence(r *request, s state.Silence, replaces string) (any, error) {
-	if s.ID, s.Owner = uuid.NewString(), r.user.Owner(); s.CreatedBy == "" && r.user != nil {
+	s.ID, s.Owner = uuid.NewV4().String(), r.user.Owner()
+	if s.CreatedBy == "" && r.user != nil {
 		s.CreatedBy = r.user.Name
 	}
 	texts := make([]string, len(s.Matchers))
