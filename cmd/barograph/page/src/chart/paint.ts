@@ -149,7 +149,7 @@ function paintPoints(ctx: Canvas, line: Line, steps: number[], p: Place, colour:
 
 /** traceDense draws a line that has several steps in each pixel. Its extremes there look the same, and take a fraction of the time. */
 function traceDense(ctx: Canvas, line: Line, p: Place, from: number, to: number) {
-  for (let i = from; i <= to; ) {
+  for (let i = from; i <= to;) {
     const x = Math.floor(p.x(i))
     let [low, high] = [Infinity, -Infinity]
     for (; i <= to && Math.floor(p.x(i)) === x; i++) {

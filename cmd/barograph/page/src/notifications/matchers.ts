@@ -28,7 +28,7 @@ function unquote(text: string): string {
 export function readMatchers(text: string): Matcher[] | string {
   const next = /^("(?:[^"\\]|\\.)*"|[^\s"=!~,{}]+)\s*(=~|!~|!=|=)\s*("(?:[^"\\]|\\.)*"|[^\s",]+)(?:[\s,]+|$)/s
   const all: Matcher[] = []
-  for (let rest = text.replace(/^\s*\{(.*)\}\s*$/s, '$1').trim(); rest; ) {
+  for (let rest = text.replace(/^\s*\{(.*)\}\s*$/s, '$1').trim(); rest;) {
     const [whole, name, operator, value] = next.exec(rest) ?? []
     if (!whole || !name || !operator || !value) return `${rest.slice(0, 40)} is not a matcher such as job="api" or instance=~"web-.*".`
     all.push({ name: unquote(name), value: unquote(value), isRegex: operator.endsWith('~'), isEqual: operator.startsWith('=') })

@@ -20,7 +20,7 @@ export async function readLines(response: Response, onProgress: (p: Progress) =>
     throw new Error((await response.text()).slice(0, 300).trim() || `The node responded with status ${response.status}.`)
   }
   const reader = response.body.pipeThrough(new TextDecoderStream()).getReader()
-  for (let rest = '', ended = false; !ended; ) {
+  for (let rest = '', ended = false; !ended;) {
     const { value = '\n', done } = await reader.read()
     ended = done
     rest += value
