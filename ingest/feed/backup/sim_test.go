@@ -240,11 +240,13 @@ func (s *badDays) loseObject() {
 		key := all[len(all)-1-s.rng.IntN(len(all))>>s.rng.IntN(6)]
 		s.t.Log(key)
 		own, _ := archive.ParseEntry(s.status().Manifest)
-		if newest := s.manifests().Last(); key == newest.Key && own.Number < newest.Number && s.promised(newest) {
-			s.due, s.promises = nil, nil // A rollback has erased the cluster's memory of this backup, so no trace of it is left.
+		newest := s.manifests().Last()
+		rolledBack := own.Number < newest.Number && s.promised(newest)
+		if key == newest.Key && rolledBack {
+			s.due, s.promises = nil, nil // No trace of this backup is left.
 		}
 		require.NoError(s.t, s.bucket.Delete(s.t.Context(), s.archive.Path(key)))
-		if key == s.status().Manifest { // Only the cluster knows of it now, and a rollback would erase that too.
+		if key == own.Key && !rolledBack { // Only the cluster knows of it now, and a rollback would erase that too.
 			_, err := s.request(Request{})
 			require.Error(s.t, err)
 			s.repair()
