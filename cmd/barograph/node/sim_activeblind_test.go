@@ -1,6 +1,7 @@
 package node
 
 import (
+	"fmt"
 	"net/http"
 	"os"
 	"strings"
@@ -138,8 +139,8 @@ func TestReceiverReturnsToTwoSites(t *testing.T) {
 	withIdlePair(t, func(t *testing.T, m *activeSites) {
 		m.webhook.down.Store(true)
 		var names []string
-		for range 10 {
-			name := uniqueName("Waiting")
+		for i := range 100 {
+			name := fmt.Sprint("Waiting", i)
 			names = append(names, name)
 			for _, s := range m.sites() {
 				m.post(s, "/api/v2/alerts", "["+postedAlert(name, time.Hour)+"]")
@@ -147,15 +148,22 @@ func TestReceiverReturnsToTwoSites(t *testing.T) {
 		}
 		time.Sleep(5 * time.Minute)
 		m.webhook.down.Store(false)
-		time.Sleep(2 * time.Minute)
 
-		// Only attempts that overlap can't know of each other.
-		pages := 0
-		for _, name := range names {
-			require.NotEmpty(t, m.webhook.statuses(name))
-			pages += len(m.webhook.statuses(name))
+		// Only attempts within two seconds of each other may both be delivered, since it takes that long to share the log.
+		seconds := map[string][]int{} // in which each alert was notified
+		for second := range 120 {
+			time.Sleep(time.Second)
+			for _, name := range names {
+				for range len(m.webhook.statuses(name)) - len(seconds[name]) {
+					seconds[name] = append(seconds[name], second)
+				}
+			}
 		}
-		require.LessOrEqual(t, pages, len(names)+3)
+		for _, name := range names {
+			pages := seconds[name]
+			require.Contains(t, []int{1, 2}, len(pages), name)
+			require.LessOrEqual(t, pages[len(pages)-1]-pages[0], 2, name)
+		}
 	})
 }
 
