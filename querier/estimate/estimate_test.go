@@ -195,3 +195,21 @@ func TestFillBeforeStaleMarker(t *testing.T) {
 		})
 	}
 }
+
+// A series counts as present throughout a gap. If it is scraped less often than the lookback, that is an estimate even before
+// the first dropped sample.
+func TestFillOfRarelyScrapedHistograms(t *testing.T) {
+	var samples []series.Sample
+	for i := range int64(30) {
+		samples = append(samples, series.Sample{T: second + i*12*minuteMillis, V: float64(i + 1)})
+	}
+	chunks := downsample(t, asHistograms(samples), hour)
+
+	for sinceSample, want := range map[int64]int64{fiveMinutes - 1: 0, fiveMinutes: hour, 11 * minuteMillis: hour} {
+		at := hour + second + sinceSample
+		f := Filler{Use: Use{Need: Latest, Start: at, Step: 1, End: at, Range: fiveMinutes}, Take: func(int64) error { return nil }}
+		_, inexact, err := f.Fill(chunks)
+		require.NoError(t, err)
+		require.Equal(t, want, inexact, "%d ms after a sample", sinceSample)
+	}
+}

@@ -198,7 +198,8 @@ func (f *Filler) sees(o *outline, g gap) bool {
 	} else if jitter := o.interval / Jitter; o.regular && max(off, -off) <= jitter*g.intervals {
 		clear = o.interval - jitter
 	}
-	if end := f.stepFrom(g.from + clear); end <= f.End && end < g.to {
+	// Once the first histogram has left the range, a reconstructed one takes its place.
+	if end := f.stepFrom(g.from + min(clear, f.Range)); end <= f.End && end < g.to {
 		return true
 	}
 	end := f.stepFrom(g.from + f.Range)
