@@ -106,7 +106,8 @@ func parseObject(text []byte) (object, error) {
 	var o object
 	err := json.Unmarshal(text, &o)
 	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
-		return nil, fmt.Errorf("%s: invalid JSON: %w", position(text, max(0, int(syntax.Offset)-1)), err)
+		_, size := utf8.DecodeLastRune(text[:syntax.Offset]) // The offset follows the offending character.
+		return nil, fmt.Errorf("%s: invalid JSON: %w", position(text, int(syntax.Offset)-size), err)
 	}
 	if err != nil {
 		return nil, errors.New("the file is not a Grafana dashboard: it must contain one JSON object")

@@ -106,6 +106,7 @@ func TestUnusableFiles(t *testing.T) {
 		"{\r\n  \"title\": \"ä\",}":         "line 2, column 16: invalid JSON: invalid character '}' looking for beginning of object key string",
 		"{\n\"title\": \"\xe4\"}":           "line 2, column 11: the text is not valid UTF-8; save the file as UTF-8",
 		`{"panels": [`:                      "line 1, column 12: invalid JSON: unexpected end of JSON input",
+		`{"title": “a”}`:                    "line 1, column 11: invalid JSON: invalid character '“' looking for beginning of value",
 		`[]`:                                "the file is not a Grafana dashboard: it must contain one JSON object",
 		`{"panels": 1}`:                     `the file is not a Grafana dashboard: it has no list of "panels"`,
 		`{"spec": {"elements": {}}}`:        "the dashboard uses Grafana's schema v2, which is not supported; export it in the classic format",

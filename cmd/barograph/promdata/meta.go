@@ -154,7 +154,8 @@ func explainJSON(text []byte, err error) error {
 	if !ok {
 		return err
 	}
-	at := max(syntax.Offset-1, 0)
+	_, size := utf8.DecodeLastRune(text[:syntax.Offset]) // The offset follows the offending character.
+	at := int(syntax.Offset) - size
 	cause := syntax.Error()
 	switch rest, before := string(text[at:]), bytes.TrimSpace(text[:at]); {
 	case strings.Contains(cause, "unexpected end"):

@@ -54,7 +54,7 @@ func TestBrokenMetaNamesTheCause(t *testing.T) {
 		{`"zürich"`, `“zürich”`, `line 6: JSON requires straight double quotes (")`},
 		{` 1000`, "\u00a01000", "line 2: unexpected character U+00A0"},
 		{"ü", "\xfc", "line 6: the text is not valid UTF-8"},
-		{`"zürich"`, `1`, `line 6: "thanos.labels": expected a string in double quotes, found number`},
+		{`"zürich"`, `1`, `line 6: "thanos.labels.site": expected a string in double quotes, found number`},
 		{`1000`, `"1000"`, `line 2: "minTime": expected an integer, found string`},
 		{`2000`, `2e3`, `line 3: "maxTime": expected an integer, found number 2e3`},
 		{`2000`, `1000`, `"minTime" (1000) is not before "maxTime" (1000)`},
