@@ -2,6 +2,7 @@ package compare
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -303,10 +304,18 @@ func (s *server) attempt(ctx context.Context, r request, data func(*decoder) err
 		return e, err
 	case body.err != nil:
 		return e, connectionError(ctx, body.err)
-	case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF):
+	case isTruncated(err):
 		return e, connectionError(ctx, io.ErrUnexpectedEOF)
 	}
 	return e, fmt.Errorf("read the response: %w", err)
+}
+
+// isTruncated reports whether a JSON decoder has reached the end of its input too early. Its methods say that in different ways.
+func isTruncated(err error) bool {
+	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
+		return strings.Contains(syntax.Error(), "unexpected end")
+	}
+	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 }
 
 func (s *server) newRequest(ctx context.Context, r request) (*http.Request, error) {
