@@ -84,7 +84,7 @@ type file struct {
 
 func zip(text []byte) []byte {
 	var b bytes.Buffer
-	w := gzip.NewWriter(&b)
+	w, _ := gzip.NewWriterLevel(&b, gzip.BestCompression) // The level is valid.
 	if _, err := w.Write(text); err != nil {
 		panic(err) // A buffer never returns an error.
 	}
