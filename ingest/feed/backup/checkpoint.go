@@ -87,7 +87,7 @@ type circumstances struct {
 }
 
 // resume returns the manifest that a session builds on.
-func (p checkpoint) resume(h archive.History, c circumstances) (archive.Entry, origin) {
+func (p checkpoint) resume(h archive.History, branches []archive.Branch, c circumstances) (archive.Entry, origin) {
 	own, found := p.own(h)
 	moved := p.Location != "" && p.Location != c.location
 	switch {
@@ -99,10 +99,10 @@ func (p checkpoint) resume(h archive.History, c circumstances) (archive.Entry, o
 	default:
 		return h.Last(), adopted
 	}
-	if heads := h.Heads(); !c.writing && !heads.Has(own) {
-		for _, head := range slices.Backward(heads) {
-			if h.Line(head).Has(own) {
-				return head, adopted
+	if !c.writing && !h.Heads().Has(own) {
+		for _, b := range slices.Backward(branches) {
+			if b.Has(own) {
+				return b.Last(), adopted
 			}
 		}
 	}

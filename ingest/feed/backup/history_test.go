@@ -179,6 +179,57 @@ func TestLostManifestBesideAClone(t *testing.T) {
 	})
 }
 
+// A lost manifest must not let a clone's backups pass for the cluster's own. Pruning would keep them in place of those that the
+// cluster wrote during the fork, and a clone that is started again would take over the branch.
+func TestLostManifestAfterAFork(t *testing.T) {
+	// forkAndResolve returns a stopped clone, and the cluster's backup from the time of the fork, which precedes a deletion.
+	forkAndResolve := func(w *world) (clone *world, duringFork archive.Entry) {
+		w.backedUp()
+		clone = w.clone(w.copyDisk())
+		clone.now(0)
+
+		w.live(time.Minute)
+		_, err := w.request(Request{})
+		require.ErrorIs(w.t, err, archive.ErrForked)
+		duringFork = w.manifests().Last()
+		time.Sleep(time.Second)
+		_, err = clone.request(Request{})
+		require.ErrorIs(w.t, err, archive.ErrForked)
+		clone.stopAll()
+
+		w.live(time.Minute)
+		_, err = w.request(Request{ResolveFork: true})
+		require.NoError(w.t, err)
+		lost := w.status().Manifest
+		w.delete(seriesName(0), series.Always())
+		w.now(0)
+		require.NoError(w.t, w.bucket.Delete(w.t.Context(), w.archive.Path(lost)))
+		return clone, duringFork
+	}
+
+	t.Run("pruning", func(t *testing.T) {
+		inWorld(t, 1, func(w *world) {
+			_, duringFork := forkAndResolve(w)
+			want := w.restored(duringFork.Time)
+			require.Contains(w.t, want, seriesName(0))
+
+			time.Sleep(30 * time.Hour)
+			require.Contains(w.t, w.manifests(), duringFork, "the last backup before a deletion is kept")
+			require.Equal(w.t, w.manifests(), w.cluster().Entries, "the clone's backups are pruned")
+			w.requireSame(want, w.restored(duringFork.Time))
+		})
+	})
+
+	t.Run("the clone starts again", func(t *testing.T) {
+		inWorld(t, 1, func(w *world) {
+			clone, _ := forkAndResolve(w)
+			clone.startAll()
+			_, err := clone.request(Request{})
+			require.ErrorIs(w.t, err, archive.ErrForked)
+		})
+	})
+}
+
 // A manifest whose cursor was never committed is neither a fork nor a rollback, whenever it arrives.
 func TestManifestWithoutCursor(t *testing.T) {
 	for _, late := range []bool{false, true} {

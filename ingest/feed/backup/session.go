@@ -97,7 +97,11 @@ func (b *Backup) open(ctx context.Context, d *destination, startOver bool) (*ses
 	if s.checkpoint.Keep.InForce == 0 {
 		s.checkpoint.Keep = inferKeep(h, s.election().keep, s.now())
 	}
-	from, origin := s.checkpoint.resume(h, circumstances{location: s.location, writing: b.writing, startOver: startOver})
+	branches, err := s.archive.Branches(ctx, h)
+	if err != nil {
+		return nil, err
+	}
+	from, origin := s.checkpoint.resume(h, branches, circumstances{location: s.location, writing: b.writing, startOver: startOver})
 	switch origin {
 	case vanished:
 		if _, err := s.archive.Manifest(ctx, from); err == nil {
@@ -107,13 +111,12 @@ func (b *Backup) open(ctx context.Context, d *destination, startOver bool) (*ses
 	case empty:
 		return s, s.start(ctx, d.bucket)
 	}
-	line := h.Line(from)
-	intact, err := s.loadLine(ctx, line, startOver)
+	intact, err := s.loadLine(ctx, h.Line(from), startOver)
 	if err != nil {
 		return nil, err
 	}
 	if origin == adopted || !intact {
-		return s, s.adopt(ctx, from, line.Latest())
+		return s, s.adopt(ctx, from, h.Line(from, s.last.Foreign...).Latest())
 	}
 	s.checkpoint.Manifest = from.Key
 	return s, nil

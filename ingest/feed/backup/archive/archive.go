@@ -165,6 +165,32 @@ func (a *Archive) Manifest(ctx context.Context, e Entry) (*Manifest, error) {
 	return m, nil
 }
 
+// Branches returns the branches of a history, without the manifests that the newest readable one of each lists as foreign.
+func (a *Archive) Branches(ctx context.Context, h History) ([]Branch, error) {
+	branches := h.Branches()
+	for i, b := range branches {
+		foreign, err := a.foreign(ctx, b.History)
+		if err != nil {
+			return nil, err
+		}
+		branches[i].History = h.Line(b.Last(), foreign...)
+	}
+	return branches, nil
+}
+
+// foreign returns the field Foreign of the newest readable manifest of a line.
+func (a *Archive) foreign(ctx context.Context, line History) ([]string, error) {
+	for _, e := range slices.Backward(line) {
+		switch m, err := a.Manifest(ctx, e); {
+		case err == nil:
+			return m.Foreign, nil
+		case !IsLost(err) && !errors.Is(err, ErrNewer):
+			return nil, err
+		}
+	}
+	return nil, nil
+}
+
 // Segments reads the list of a day.
 func (a *Archive) Segments(ctx context.Context, d Day) ([]Segment, error) {
 	data, err := a.Get(ctx, d.List)

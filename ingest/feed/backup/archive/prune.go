@@ -138,7 +138,12 @@ func (d *deleter) delete(ctx context.Context, key string) (gone bool, err error)
 
 // manifests deletes the manifests of a history without a fork that are no longer needed, and returns the others.
 func (d *deleter) manifests(ctx context.Context, h History, p Policy) (remaining History, err error) {
-	line := h.Line(h.Last())
+	branches, err := d.archive.Branches(ctx, h)
+	if err != nil {
+		return nil, err
+	}
+	line := branches[0].History
+
 	drop := func(e Entry, kept bool) {
 		gone := false
 		if !kept && err == nil {
