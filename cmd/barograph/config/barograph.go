@@ -95,7 +95,7 @@ type Limits struct {
 	MetadataPerRequest int `yaml:"metadata_per_request,omitempty"`
 	// MetadataBytes of one metadata beyond which it is dropped; default 8KiB.
 	MetadataBytes SizeLimit `yaml:"metadata_bytes,omitempty"`
-	// FutureTolerance is how far ahead of this node's clock a sample may be; default 10m. Read at start.
+	// FutureTolerance is how far ahead of this node's clock a sample may be; default 10m, which MaxFuture applies. Read at start.
 	FutureTolerance Duration `yaml:"future_tolerance,omitempty"`
 }
 

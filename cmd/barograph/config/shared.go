@@ -52,7 +52,7 @@ var comparedSettings = map[string]func(r Running) any{
 	"barograph.access":                   func(r Running) any { return r.File.Barograph.Access },
 	"barograph.follow":                   func(r Running) any { return r.File.Barograph.Follow },
 	"barograph.ha":                       func(r Running) any { return r.File.Barograph.HA.shared(r.AtStart.HA) },
-	"barograph.limits.future_tolerance":  func(r Running) any { return r.AtStart.Limits.futureTolerance() },
+	"barograph.limits.future_tolerance":  func(r Running) any { return r.AtStart.Limits.MaxFuture() },
 	"barograph.limits.histogram_buckets": func(r Running) any { return r.File.Barograph.Limits.inForce().HistogramBuckets },
 	"barograph.limits.label_name_bytes":  func(r Running) any { return r.File.Barograph.Limits.inForce().LabelNameBytes },
 	"barograph.limits.label_value_bytes": func(r Running) any { return r.File.Barograph.Limits.inForce().LabelValueBytes },
@@ -145,7 +145,8 @@ func (l Limits) inForce() limit.Options {
 	return opts
 }
 
-func (l Limits) futureTolerance() time.Duration {
+// MaxFuture returns FutureTolerance, or its default if that is not set.
+func (l Limits) MaxFuture() time.Duration {
 	opts := ingest.Options{MaxFuture: time.Duration(l.FutureTolerance)}
 	opts.EnsureDefaults()
 	return opts.MaxFuture

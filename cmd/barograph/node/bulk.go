@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"net/http"
-	"time"
 
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cluster/protocol"
@@ -28,7 +27,7 @@ func (s *stack) openBulk(*scope) error {
 	s.imports = replicas
 	s.replication.ImportThrough(replicas)
 	h := bulk.NewHandler(replicas, s.intake, bulk.HandlerOptions{
-		ClusterID: s.clusterID, Standby: s.duties.Mirrors, TakesDeltas: s.gate(protocol.Deltas), MaxFuture: time.Duration(s.options.Limits.FutureTolerance),
+		ClusterID: s.clusterID, Standby: s.duties.Mirrors, TakesDeltas: s.gate(protocol.Deltas), MaxFuture: s.options.Limits.MaxFuture(),
 		Retention: s.retention.Longest, RawRetention: s.retention.Raw,
 		RetentionText: func() string { return s.retention.InForce().Times().String() },
 		Expiry:        s.db.Expiry, Slowdown: s.admission.Slowdown, Merge: s.mergeImport, TextAsChunks: s.textAsChunks, Registerer: s.registry,

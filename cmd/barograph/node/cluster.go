@@ -223,7 +223,7 @@ func (r *member) newTracker(made bool) (err error) {
 			return all
 		},
 		Lost:     func(s series.Span) error { return r.repairer.Lacks(repair.Gap{From: s.Mint, To: s.Maxt}) },
-		MaxAhead: time.Duration(r.node.options.Limits.FutureTolerance), Created: made,
+		MaxAhead: r.node.options.Limits.MaxFuture(), Created: made,
 		Dir: r.node.cfg.Storage.Path, FS: r.node.cfg.disk, Logger: r.node.logger,
 	})
 	return err
@@ -244,7 +244,7 @@ func (r *member) beginOutbox(made bool) error {
 
 // latestAccepted returns the highest timestamp that the node may have accepted so far.
 func (r *member) latestAccepted() int64 {
-	return r.node.clock.Now().Add(time.Duration(r.node.options.Limits.FutureTolerance)).UnixMilli()
+	return r.node.clock.Now().Add(r.node.options.Limits.MaxFuture()).UnixMilli()
 }
 
 // isStale reports whether a node has rejected this node's placement as too old.

@@ -2,23 +2,18 @@ package node
 
 import (
 	"context"
-	"time"
 
 	"github.com/barograph-db/barograph/cluster/completeness"
 	"github.com/barograph-db/barograph/cluster/horizon"
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cmd/barograph/internal/losses"
-	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
 // openLosses creates the detector of the samples that this node has lost. made is true if the node has just got its ID.
 func (r *member) openLosses(made bool) (err error) {
 	c, n := r.cluster, r.node
-	limits := ingest.Options{MaxFuture: time.Duration(n.options.Limits.FutureTolerance)}
-	limits.EnsureDefaults()
-
 	r.losses, err = losses.Open(losses.Options{
 		Peers: c, Supports: r.isWitness, IsNew: made,
 		DB: r.db, Outbox: r.outbox, Repairer: r.repairer,
@@ -26,7 +21,7 @@ func (r *member) openLosses(made bool) (err error) {
 			r.publishGaps()
 			r.updateView(c.Placement())
 		},
-		Now: c.Now, LastRun: r.lacking.LastRun(), MaxAhead: limits.MaxFuture,
+		Now: c.Now, LastRun: r.lacking.LastRun(), MaxAhead: n.options.Limits.MaxFuture(),
 		Dir: n.cfg.Storage.Path, FS: n.cfg.disk, Logger: n.logger, Registerer: n.registry,
 	})
 	return err

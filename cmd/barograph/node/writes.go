@@ -31,7 +31,7 @@ func (s *stack) openWritePath(*scope) error {
 		Use: s.seriesMemory, Bytes: s.memory.SeriesBytes(), LabelBytes: s.memory.LabelBytes(), Registerer: s.registry,
 	})
 	opts := ingest.Options{
-		MaxFuture:          time.Duration(s.options.Limits.FutureTolerance),
+		MaxFuture:          s.options.Limits.MaxFuture(),
 		Now:                s.clock.Now,
 		Retention:          s.retention.Longest,
 		OutOfOrderWindow:   time.Duration(s.cfg.Storage.OutOfOrderWindow),
