@@ -97,7 +97,7 @@ func (p checkpoint) resume(h archive.History, branches []archive.Branch, c circu
 	case len(h) == 0:
 		return archive.Entry{}, empty
 	default:
-		return h.Last(), adopted
+		return p.replacement(h, own, c), adopted
 	}
 	if !c.writing && !h.Heads().Has(own) {
 		for _, b := range slices.Backward(branches) {
@@ -107,6 +107,25 @@ func (p checkpoint) resume(h archive.History, branches []archive.Branch, c circu
 		}
 	}
 	return own, continued // If another cluster has written since, the next manifest is a fork.
+}
+
+// replacement returns the manifest that takes the place of the cursor's, which is lost. After a rollback, that is the newest one.
+// But if the cluster has not been rolled back, or knows of a fork, the newest one may be a clone's.
+func (p checkpoint) replacement(h archive.History, lost archive.Entry, c circumstances) archive.Entry {
+	mayBeRolledBack := !c.writing && h.Last().Compare(lost) > 0
+	if mayBeRolledBack && !lost.Forked {
+		return h.Last()
+	}
+
+	for _, key := range slices.Backward(p.Pending) {
+		if e, _ := archive.ParseEntry(key); h.Has(e) {
+			return e
+		}
+	}
+	if parent, found := h.Parent(lost); found {
+		return parent
+	}
+	return h.Last()
 }
 
 // link makes a manifest the successor of parent, which may be zero. It closes other branches only if resolve is set.

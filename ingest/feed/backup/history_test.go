@@ -230,6 +230,45 @@ func TestLostManifestAfterAFork(t *testing.T) {
 	})
 }
 
+// A cluster whose newest manifest is lost continues its own branch, even if a clone has written the newest one that is left.
+func TestLostHeadBesideAClone(t *testing.T) {
+	for name, tc := range map[string]struct{ resolved, restart bool }{
+		"open fork":                {},
+		"open fork, restarted":     {restart: true},
+		"resolved fork":            {resolved: true},
+		"resolved fork, restarted": {resolved: true, restart: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, 1, func(w *world) {
+				w.backedUp()
+				clone := w.clone(w.copyDisk())
+				clone.write(time.Now().Add(-time.Second))
+				clone.now(0)
+				for _, one := range []*world{w, w, clone} {
+					one.live(time.Minute)
+					_, err := one.request(Request{})
+					require.ErrorIs(w.t, err, archive.ErrForked)
+				}
+				clone.stopAll()
+				if tc.resolved {
+					_, err := w.request(Request{ResolveFork: true})
+					require.NoError(w.t, err)
+				}
+
+				require.NoError(w.t, w.bucket.Delete(w.t.Context(), w.archive.Path(w.status().Manifest)))
+				if tc.restart {
+					w.restart()
+				}
+				_, err := w.request(Request{StartOver: true})
+				require.ErrorIs(w.t, err, archive.ErrForked)
+				_, err = w.request(Request{ResolveFork: true})
+				require.NoError(w.t, err)
+				w.requireCurrent()
+			})
+		})
+	}
+}
+
 // A manifest whose cursor was never committed is neither a fork nor a rollback, whenever it arrives.
 func TestManifestWithoutCursor(t *testing.T) {
 	for _, late := range []bool{false, true} {

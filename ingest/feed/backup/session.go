@@ -135,7 +135,8 @@ func (s *session) start(ctx context.Context, b bucket.Bucket) error {
 // of the manifest and its predecessors.
 func (s *session) adopt(ctx context.Context, e archive.Entry, latest int64) error {
 	s.opts.Logger.Warn("This cluster does not remember the newest backup, perhaps because it was rolled back; comparing all samples, "+
-		"and keeping those that it lacks", "url", s.location, "manifest", e.Key)
+		"and keeping those that it lacks. Restore with --as-of to get back lost rule groups and silences",
+		"url", s.location, "manifest", e.Key, "as_of", time.UnixMilli(e.Time).UTC().Format(time.RFC3339Nano))
 	last := s.lastDeletion()
 	s.cursor, s.checkpoint = feed.Cursor{}, checkpoint{
 		Manifest: e.Key, Location: s.location, Began: s.now(), CompleteAt: s.last.CompleteAt, Reached: s.checkpoint.Reached,

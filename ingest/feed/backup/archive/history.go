@@ -42,6 +42,15 @@ func (h History) Has(e Entry) bool {
 	return found
 }
 
+// Parent returns the predecessor of an entry, which need not be in the history itself.
+func (h History) Parent(e Entry) (Entry, bool) {
+	i := slices.IndexFunc(h, func(other Entry) bool { return other.hash == e.parent })
+	if i < 0 {
+		return Entry{}, false
+	}
+	return h[i], true
+}
+
 // At returns the position of the last entry that is not dated after t, or -1. Times need not ascend, since clocks can be wrong.
 func (h History) At(t int64) int {
 	for i, e := range slices.Backward(h) {
