@@ -127,6 +127,12 @@ func (c *restorer) cluster(s streams, store *backups, target string, asOf pointI
 		}
 		fmt.Fprintf(s.out, "Ignoring the target's own backups. To restore those instead, add --cluster=%s.\n", escape(target))
 	}
+
+	// A new cluster creates a location that is mistyped or not mounted, and backs itself up there.
+	if c.source.cluster == "" && c.source.asOf == "" && clusters[0].ID == target {
+		fmt.Fprintf(s.err, "warning: %s has only the target's own backups, which begin at %s. If you meant to restore another cluster, "+
+			"keep its backups, and check that this location is correct and mounted.\n", store.location, backupTime(clusters[0].Entries[0].Time))
+	}
 	return clusters[0], nil
 }
 

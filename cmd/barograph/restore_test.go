@@ -242,6 +242,19 @@ func TestRestoreChoosesACluster(t *testing.T) {
 	require.Contains(t, r.restore(1, dir, "--cluster=stage"), `no backups of "stage"`)
 }
 
+// With a share that is not mounted, a new cluster finds only the backups that it has just written itself.
+func TestRestoreWarnsOfTheTargetsOwnBackups(t *testing.T) {
+	const warning = "has only the target's own backups, which begin at 2026-01-02T12:00:00.000Z"
+	dir, r := t.TempDir(), newRestoreTarget(t)
+	writeBackups(t, dir, r.bulk.ClusterID, "prod")
+	require.Contains(t, r.restore(0, dir), warning)
+	require.NotContains(t, r.restore(0, dir, "--cluster=prod"), warning)
+	require.NotContains(t, r.restore(0, dir, "--as-of=2026-01-02T12:00:10Z"), warning)
+
+	writeBackups(t, dir, "ab12", "prod")
+	require.NotContains(t, r.restore(0, dir), warning)
+}
+
 func TestRestoreAfterASwitchOfSites(t *testing.T) {
 	dir, r := t.TempDir(), newRestoreTarget(t)
 	former, own := writeBackups(t, dir, "ab12", "east"), writeBackups(t, dir, "ef56", "west")
