@@ -64,6 +64,6 @@ func TestGRPCClientsAreSentAwayEarly(t *testing.T) {
 		require.NoError(t, <-done)
 		require.Less(t, sentAway, time.Second)
 		require.Greater(t, time.Since(began), 5*time.Second, "the query has delayed the stop")
-		time.Sleep(time.Second) // net/http lingers for 500 ms on a connection whose request it has not read to the end.
+		outlastHTTPLinger()
 	})
 }

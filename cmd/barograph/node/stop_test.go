@@ -44,5 +44,10 @@ func TestStopWithStalledRequests(t *testing.T) {
 		require.NoError(t, <-done)
 		require.GreaterOrEqual(t, time.Since(began), drainTimeout)
 		require.Less(t, time.Since(began), drainTimeout+laterStages)
+		outlastHTTPLinger()
 	})
 }
+
+// outlastHTTPLinger lets simulated time pass until net/http has closed the connections whose requests it has not read to the end.
+// It lingers on them for 500 ms after the server is closed, and offers nothing to wait for.
+func outlastHTTPLinger() { time.Sleep(time.Second) }
