@@ -213,7 +213,7 @@ func TestLostManifestAfterAFork(t *testing.T) {
 			want := w.restored(duringFork.Time)
 			require.Contains(w.t, want, seriesName(0))
 
-			time.Sleep(30 * time.Hour)
+			time.Sleep(30*time.Hour + w.settings.Interval/2) // Between two rounds, the manifests do not change.
 			require.Contains(w.t, w.manifests(), duringFork, "the last backup before a deletion is kept")
 			require.Equal(w.t, w.manifests(), w.cluster().Entries, "the clone's backups are pruned")
 			w.requireSame(want, w.restored(duringFork.Time))
