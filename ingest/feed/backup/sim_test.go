@@ -27,6 +27,9 @@ var (
 	badDaysSeeds = flag.Uint64("baddays.seeds", 10, "number of seeds of TestBadDays")
 )
 
+// minRestores is the number of successful restores that a run of TestBadDays must exceed.
+const minRestores = 20
+
 // TestBadDays holds one invariant through random faults: a restore that succeeds has every sample of the complete backups up
 // to its time, unless that was deleted or has expired. In the end, backups and restores must succeed again.
 func TestBadDays(t *testing.T) {
@@ -59,6 +62,8 @@ type badDays struct {
 	completeAt int64
 	// checked counts the restores that have succeeded.
 	checked int
+	// startedOver is set once the operator has had to give up on lost backups.
+	startedOver bool
 }
 
 // promise is what a complete backup and all later ones must have, apart from later deletions.
@@ -117,15 +122,25 @@ func (s *badDays) run() {
 	)
 	s.disks = append(s.disks, s.copyDisk())
 	s.note()
+	s.endure(all)
+	// No restore succeeds between an irreplaceable loss and the operator's repair, which may have been most of the time.
+	if s.checked <= minRestores && s.startedOver {
+		s.endure(all)
+	}
+	require.Greater(s.t, s.checked, minRestores, "too few restores have succeeded to show anything")
+}
+
+// endure runs 60 events, after which a repair must make restores succeed again.
+func (s *badDays) endure(events []event) {
+	s.checked = 0
 	for range 60 {
-		s.happen(all)
+		s.happen(events)
 	}
 	s.repair()
 	s.note()
 	before := s.checked
 	s.check(s.cluster(), math.MaxInt64)
 	require.Greater(s.t, s.checked, before, "the last restore has failed")
-	require.Greater(s.t, s.checked, 20)
 }
 
 func (s *badDays) ago() time.Duration {
@@ -289,7 +304,7 @@ func (s *badDays) repair() {
 	_, err := s.request(Request{ResolveFork: true})
 	if errors.Is(err, errVanished) {
 		s.t.Log("starting over:", err)
-		s.due, s.promises, s.disks = nil, nil, nil
+		s.due, s.promises, s.disks, s.startedOver = nil, nil, nil, true
 		_, err = s.request(Request{StartOver: true, ResolveFork: true})
 		s.disks = append(s.disks, s.copyDisk())
 	}
