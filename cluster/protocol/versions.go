@@ -15,9 +15,10 @@ const (
 	Release060 = 10
 	Release070 = 11
 	Release080 = 12
+	Release090 = 13
 
 	// Current is the version of this program.
-	Current = Release080
+	Current = Release090
 )
 
 // The version that each feature needs.
@@ -116,6 +117,8 @@ func Release(version uint8) string {
 		return "0.7.0"
 	case version <= Release080:
 		return "0.8.0"
+	case version <= Release090:
+		return "0.9.0"
 	}
 	return fmt.Sprintf("protocol version %d", version)
 }

@@ -70,7 +70,7 @@ func TestHandshakeRefusesNonsense(t *testing.T) {
 	_, err = decodeHello(appendHello(nil, h)[len(magic)+2:], Supported)
 	require.ErrorContains(t, err, "window")
 	_, err = decodeHelloResponse(appendHelloResponse(nil, &helloResponse{version: Supported.Highest + 1, window: minWindow})[len(magic)+2:], Supported)
-	require.ErrorContains(t, err, "version 13")
+	require.ErrorContains(t, err, "version 14")
 }
 
 // log has the log of a node.
@@ -142,7 +142,7 @@ func TestRefusals(t *testing.T) {
 		answer, err := decodeHelloResponse(body, Supported)
 		require.NoError(t, err)
 		require.Equal(t, refusedVersion, answer.refusal)
-		require.Equal(t, "it speaks versions 2 to 12 of the protocol (software 1.0), and the caller versions 98 to 99: upgrade the older one first to a release that speaks both", answer.words)
+		require.Equal(t, "it speaks versions 2 to 13 of the protocol (software 1.0), and the caller versions 98 to 99: upgrade the older one first to a release that speaks both", answer.words)
 	})
 	t.Run("another protocol", func(t *testing.T) {
 		conn, err := net.Dial("tcp", b.peer.Addr)

@@ -116,9 +116,9 @@ func TestChartWithReusedValues(t *testing.T) {
 }
 
 func TestChartLabels(t *testing.T) {
-	all := render(t, "chart", "--values=testdata/full-values.yaml", "--set=image.tag=0.8.0+build@sha256:abc")
+	all := render(t, "chart", "--values=testdata/full-values.yaml", "--set=image.tag=0.9.0+build@sha256:abc")
 	standard := object{
-		"app.kubernetes.io/name": "barograph", "app.kubernetes.io/instance": "barograph", "app.kubernetes.io/version": "0.8.0_build",
+		"app.kubernetes.io/name": "barograph", "app.kubernetes.io/instance": "barograph", "app.kubernetes.io/version": "0.9.0_build",
 		"app.kubernetes.io/managed-by": "Helm", "team": "platform",
 	}
 	for name, o := range all {

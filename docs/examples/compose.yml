@@ -3,11 +3,11 @@
 #   docker compose -f compose.yml up -d
 #
 # Barograph is at http://localhost:11013, Alertmanager at http://localhost:9093, and Grafana at http://localhost:3000 (user
-# and password: admin). This needs Docker Compose 2.23.1 or newer, and the image barograph:0.8.0.
+# and password: admin). This needs Docker Compose 2.23.1 or newer, and the image barograph:0.9.0.
 name: barograph
 
 x-node: &node
-  image: barograph:0.8.0
+  image: barograph:0.9.0
   restart: unless-stopped
   read_only: true
   cap_drop: [ALL]

@@ -11,7 +11,7 @@ prometheus:
     image:
       registry: registry.example.org # Replace this with your registry.
       repository: barograph
-      tag: 0.8.0
+      tag: 0.9.0
     version: v3.11.0 # The operator writes the configuration for this version of Prometheus.
     replicas: 3
     podManagementPolicy: Parallel # The first pod cannot become ready until the others have started.

@@ -73,7 +73,7 @@ func (m *simulation) trialWithNodeDown() {
 	m.startReady()
 	for _, n := range all {
 		m.clusterCommand(n, "finalize", http.StatusOK)
-		require.Equal(m.t, upgrade.Status{Version: "0.8.0", Finalized: true}, upgradeOf(n))
+		require.Equal(m.t, upgrade.Status{Version: "0.9.0", Finalized: true}, upgradeOf(n))
 	}
 }
 

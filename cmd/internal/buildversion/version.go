@@ -9,7 +9,7 @@ import (
 )
 
 // release is the content of the file VERSION.
-const release = "0.8.0"
+const release = "0.9.0"
 
 // Set sets the version, unless the linker has.
 func Set() {

@@ -7,7 +7,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: barograph
     app.kubernetes.io/name: barograph
-    app.kubernetes.io/version: 0.8.0
+    app.kubernetes.io/version: 0.9.0
 data:
   barograph.yml: |
     global:

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: barograph
     app.kubernetes.io/name: barograph
-    app.kubernetes.io/version: 0.8.0
+    app.kubernetes.io/version: 0.9.0
 automountServiceAccountToken: true
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -16,7 +16,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: barograph
     app.kubernetes.io/name: barograph
-    app.kubernetes.io/version: 0.8.0
+    app.kubernetes.io/version: 0.9.0
 rules:
   # Needed by the roles of kubernetes_sd_configs.
   - apiGroups: [""]
@@ -52,7 +52,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: barograph
     app.kubernetes.io/name: barograph
-    app.kubernetes.io/version: 0.8.0
+    app.kubernetes.io/version: 0.9.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole

@@ -7,7 +7,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: barograph
     app.kubernetes.io/name: barograph
-    app.kubernetes.io/version: 0.8.0
+    app.kubernetes.io/version: 0.9.0
 spec:
   maxUnavailable: 1
   selector:
@@ -22,7 +22,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: barograph
     app.kubernetes.io/name: barograph
-    app.kubernetes.io/version: 0.8.0
+    app.kubernetes.io/version: 0.9.0
 spec:
   selector:
     app.kubernetes.io/name: barograph
@@ -38,7 +38,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: barograph
     app.kubernetes.io/name: barograph
-    app.kubernetes.io/version: 0.8.0
+    app.kubernetes.io/version: 0.9.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true

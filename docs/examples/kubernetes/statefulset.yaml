@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: barograph
     app.kubernetes.io/name: barograph
-    app.kubernetes.io/version: 0.8.0
+    app.kubernetes.io/version: 0.9.0
 spec:
   replicas: 3
   serviceName: barograph-nodes
@@ -19,7 +19,7 @@ spec:
       labels:
         app.kubernetes.io/instance: barograph
         app.kubernetes.io/name: barograph
-        app.kubernetes.io/version: 0.8.0
+        app.kubernetes.io/version: 0.9.0
     spec:
       terminationGracePeriodSeconds: 60
       serviceAccountName: barograph
@@ -46,7 +46,7 @@ spec:
               app.kubernetes.io/name: barograph
       containers:
         - name: barograph
-          image: registry.example.org/barograph:0.8.0
+          image: registry.example.org/barograph:0.9.0
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
