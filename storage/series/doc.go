@@ -17,6 +17,11 @@
 // query (head, part, replica, region) returns its series in the order (fingerprint, label bytes). Two label sets may share a
 // fingerprint, so joining series must compare the label bytes too.
 //
+// # Native histograms
+//
+// Sample.Normalize decides which new histograms are stored, and in which form. Sample.MakeQueryable guards queries and downsampling
+// against stored ones that it would have refused.
+//
 // # Two samples for one timestamp
 //
 // Replays, replicas and senders may deliver two samples for one series and timestamp. Resolve chooses the same one
