@@ -162,7 +162,7 @@ func (h *Handler) store(q *intake.Request, r *http.Request) (Result, error) {
 		return Result{}, ingest.Errorf(ingest.DeltaTemporality, "the request has deltas, or start timestamps in the encoding of release 0.4.0")
 	}
 	v := validator{labels: limits.LabelLimits(), retention: h.opts.RetentionText(), maxSeriesBytes: min(limits.Options().DecodedBytes, maxSeriesBytes)}
-	v.verifier.MaxBuckets, v.policy = limits.Options().HistogramBuckets, h.opts.Expiry()
+	v.policy = h.opts.Expiry()
 	if v.accepted, err = h.bounds(r.Context(), spanOf(all)); err != nil {
 		return Result{}, err
 	}

@@ -98,7 +98,7 @@ func TestAllEncodingsAreAccepted(t *testing.T) {
 	for i, c := range allEncodings(t) {
 		all = append(all, named(fmt.Sprint("m", i), c))
 	}
-	// Remote write accepts counts that do not add up, so a backup may have them.
+	// The format allows counts that do not add up.
 	all = append(all, named("odd", built(t, 1, func(int64) series.Sample { return series.Sample{H: &histogram.Histogram{Count: 5, Sum: 1}} })...))
 	got := n.post(t, encode(t, all...))
 	require.Equal(t, http.StatusOK, got.Code, got.Body)
@@ -125,7 +125,7 @@ func TestBadPartsCostOnlyThemselves(t *testing.T) {
 			named("corrupt", good, truncated, later),
 			named("misdated", misdated),
 			named("width", windows...),
-			named("buckets", histograms...),
+			named("buckets", histograms...), // A backup may have histograms from before the limit was lowered.
 			named("old", floats(oldest.Add(-time.Hour), 2), floats(oldest.Add(-3*time.Minute), 10), floats(oldest.Add(-time.Minute), 1)),
 			named("new", floats(now.Add(5*time.Minute), 10)),
 			named("far too long", good),
@@ -137,13 +137,14 @@ func TestBadPartsCostOnlyThemselves(t *testing.T) {
 		require.Equal(t, http.StatusBadRequest, got.Code)
 		r := resultOf(t, got)
 		require.Equal(t, map[string]int64{
-			"bad-chunk": 20 + 100 + chunk.CountSamples(windows), "histogram-too-large": 3, "too-old": 2 + 3 + 1, "too-new": 4, "label-value-too-long": 10,
+			"bad-chunk": 20 + 100 + chunk.CountSamples(windows), "too-old": 2 + 3 + 1, "too-new": 4, "label-value-too-long": 10,
 			"invalid-utf8": 10, "no-metric-name": 10, "too-many-labels": 10, "label-name-too-long": 10,
 		}, rejectedByID(r))
-		require.EqualValues(t, 20+7+6, r.Samples)
+		require.EqualValues(t, 20+3+7+6, r.Samples)
 		require.Equal(t, `1999-12-01T23:00:00Z is older than the retention of 1d,5m:30d: series {__name__="old"}`, r.rejection(ingest.TooOld.ID()).First)
 		for _, n := range w.nodes {
-			n.requireHas(t, named("corrupt", good, later), named("old", floats(oldest, 7)), named("new", floats(now.Add(5*time.Minute), 6)))
+			n.requireHas(t, named("corrupt", good, later), named("buckets", histograms...), named("old", floats(oldest, 7)),
+				named("new", floats(now.Add(5*time.Minute), 6)))
 		}
 		m := w.nodes[0].handler.metrics
 		require.EqualValues(t, r.Samples, testutil.ToFloat64(m.accepted))

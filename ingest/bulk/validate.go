@@ -2,7 +2,6 @@ package bulk
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -17,7 +16,7 @@ import (
 // rejectionReasons are the reasons for which a part of a bundle can be rejected.
 var rejectionReasons = []ingest.Reason{
 	ingest.TooOld, ingest.TooNew, ingest.NoMetricName, ingest.InvalidUTF8, ingest.TooManyLabels, ingest.LabelNameTooLong,
-	ingest.LabelValueTooLong, ingest.BadChunk, ingest.HistogramTooLarge, ingest.OutOfScope, ingest.Expired,
+	ingest.LabelValueTooLong, ingest.BadChunk, ingest.OutOfScope, ingest.Expired,
 }
 
 // windowMinutes are the widths of the storage's tiers.
@@ -108,11 +107,7 @@ func (v *validator) validChunk(ls series.Labels, c chunk.Chunk) bool {
 	if err == nil {
 		return true
 	}
-	why := ingest.BadChunk
-	if errors.Is(err, chunk.ErrTooManyBuckets) {
-		why = ingest.HistogramTooLarge
-	}
-	v.result.reject(why, int64(c.Samples), func() string { return describeChunk(ls, c, err) })
+	v.result.reject(ingest.BadChunk, int64(c.Samples), func() string { return describeChunk(ls, c, err) })
 	return false
 }
 

@@ -391,7 +391,7 @@ func (d *decoder) layout(h *histogram.FloatHistogram) {
 		d.Failf("schema %d", schema)
 		return
 	}
-	if h.ZeroThreshold = d.Float(); !(h.ZeroThreshold >= 0) || math.IsInf(h.ZeroThreshold, 0) {
+	if h.ZeroThreshold = d.Float(); !(h.ZeroThreshold >= 0) {
 		d.Failf("zero threshold %v", h.ZeroThreshold)
 	}
 	h.PositiveSpans, h.PositiveBuckets = d.spans()

@@ -292,9 +292,7 @@ func (b *Builder) spill() error {
 	if first := &b.entries[0]; b.header.Series > 0 && b.header.order().compare(&b.last, first) >= 0 {
 		return fmt.Errorf("series %s comes after %s, which is out of order", first.labels, b.last.labels)
 	}
-	if err := b.times.survey(b.entries); err != nil {
-		return err
-	}
+	b.times.survey(b.entries)
 	b.key = keys.AppendChunk(b.key[:0], b.header.Part, 0, 0)
 	for i := range b.entries {
 		e, ordinal := &b.entries[i], uint32(b.header.Series)

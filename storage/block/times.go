@@ -74,17 +74,16 @@ func (w *timesWriter) again(hash uint64) bool {
 }
 
 // survey hashes the timestamps of the chunks that are written next.
-func (w *timesWriter) survey(entries []entry) error {
+func (w *timesWriter) survey(entries []entry) {
 	w.hashes = w.hashes[:0]
 	for i := range entries {
 		for _, c := range entries[i].chunks {
 			hash := uint64(0)
 			if c.HasTimes() {
 				var err error
-				if w.scratch, err = c.AppendTimes(w.scratch[:0]); err != nil {
-					return err
+				if w.scratch, err = c.AppendTimes(w.scratch[:0]); err == nil { // An unreadable chunk is written as it is.
+					hash = max(xxhash.Sum64(w.scratch), 1)
 				}
-				hash = max(xxhash.Sum64(w.scratch), 1)
 			}
 			w.hashes = append(w.hashes, hash)
 		}
@@ -98,7 +97,6 @@ func (w *timesWriter) survey(entries []entry) error {
 			w.common[h] = struct{}{}
 		}
 	}
-	return nil
 }
 
 // columnsOf returns the column number of each of the given chunks, which must be the next surveyed ones. The result is valid

@@ -185,7 +185,7 @@ func FuzzTimesBlock(f *testing.F) {
 	for _, s := range wavering(2, 3) {
 		all = append(all, entry{chunks: s.Chunks})
 	}
-	require.NoError(f, w.survey(all))
+	w.survey(all)
 	for _, e := range all {
 		_, err := w.columnsOf(e.chunks)
 		require.NoError(f, err)

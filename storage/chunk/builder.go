@@ -14,8 +14,8 @@ import (
 const maxChunkBytes = 64 << 10
 
 // Builder encodes samples of any kind, in ascending order of time, into chunks. A new chunk begins at a counter reset, when
-// start timestamps begin, when the chunk is full, and when the kind, the schema of a histogram or its being a counter or a
-// gauge changes. The zero value is ready. It is not safe for concurrent use.
+// start timestamps begin, when the chunk is full or would get too many buckets, and when the kind, the schema of a histogram or its
+// being a counter or a gauge changes. The zero value is ready. It is not safe for concurrent use.
 //
 // Samples are read back as they were appended, except that, as in Prometheus, empty buckets of a histogram may be added or
 // removed, its counter reset hint is kept only for gauges, and a stale histogram keeps only its marker.
@@ -23,16 +23,21 @@ type Builder struct {
 	xor XORAppender // The open chunk of encoding XOR.
 
 	// The open chunk of any other encoding.
-	enc    Encoding
-	open   chunkenc.Chunk
-	app    chunkenc.Appender
-	minT   int64
-	maxT   int64
-	gauge  bool
-	state  int32 // memory of open and app, without the data
-	cost   int32 // see ShortCost
-	closed []Chunk
+	enc   Encoding
+	open  chunkenc.Chunk
+	app   chunkenc.Appender
+	minT  int64
+	maxT  int64
+	gauge bool
+	// distant and buckets are its shape, apart so that they fill the gaps between other fields.
+	distant bool
+	buckets int32
+	state   int32 // memory of open and app, without the data
+	cost    int32 // see ShortCost
+	closed  []Chunk
 }
+
+func (b *Builder) shape() shape { return shape{buckets: b.buckets, distant: b.distant} }
 
 // Len returns the number of samples in the open chunk.
 func (b *Builder) Len() int {
@@ -93,6 +98,9 @@ func (b *Builder) Append(s series.Sample) error {
 		return nil
 	}
 	if b.xor.Len() > 0 || b.open != nil && b.enc != enc {
+		b.cut()
+	}
+	if b.open != nil && kind != series.Float && !s.Stale() && b.outgrows(s) {
 		b.cut()
 	}
 	if b.open == nil {
@@ -175,6 +183,10 @@ func (b *Builder) appendOther(s series.Sample) {
 	// Only a new chunk, or one that was recoded, has other buckets. The library has given the sample all of them.
 	if next != nil || b.state == 0 {
 		b.state, b.cost = int32(appenderBytes(s)), int32(ShortCost(s))
+		if s.Kind() != series.Float {
+			sh := shapeOf(s)
+			b.buckets, b.distant = sh.buckets, sh.distant
+		}
 	}
 	b.app, b.maxT = app, s.T
 }

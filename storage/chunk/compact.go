@@ -57,7 +57,7 @@ func AppendJoined(dst, a, b []Chunk) []Chunk {
 
 // Compact appends to dst chunks with the same samples that are sorted by time and do not overlap. Chunks that overlap no
 // other are kept as they are, and so is one of several identical chunks. The others are merged as Iterator does, and encoded
-// again. Chunks of folded days are for Fold to merge: Compact keeps them even if they overlap others.
+// again, like overgrown ones. Chunks of folded days are for Fold to merge: Compact keeps them even if they overlap others.
 func Compact(dst, chunks []Chunk) ([]Chunk, error) {
 	if slices.ContainsFunc(chunks, Chunk.Downsampled) {
 		from, samples := len(dst), make([]Chunk, 0, len(chunks))
@@ -80,7 +80,7 @@ func Compact(dst, chunks []Chunk) ([]Chunk, error) {
 		n := overlapping(chunks)
 		group := chunks[:n]
 		chunks = chunks[n:]
-		if allSame(group) {
+		if allSame(group) && !group[0].overgrown() {
 			dst = append(dst, group[0])
 			continue
 		}
@@ -152,8 +152,7 @@ func allSame(chunks []Chunk) bool {
 func Without(chunks []Chunk, gone []Interval) ([]Chunk, error) {
 	touched := func(c Chunk) bool {
 		before, after := int64(0), int64(0)
-		if c.Enc == Windows { // A window reaches beyond its samples.
-			width := c.Width()
+		if width := c.Width(); width > 0 { // A window reaches beyond its samples.
 			before, after = c.MinT-windowStart(WindowEnd(c.MinT, width), width)-1, WindowEnd(c.MaxT, width)-c.MaxT
 		}
 		return slices.ContainsFunc(gone, func(g Interval) bool {

@@ -95,13 +95,13 @@ func appendSums(dst, chunks []Chunk, width int64) ([]Chunk, error) {
 	}
 	sums, end := all[:0], int64(math.MinInt64)
 	for _, one := range all {
+		series.Sample{FH: one.h}.Compact() // Its spans are no longer shared with other histograms then.
 		if n := len(sums); n > 0 && one.MinT <= end {
 			last := &sums[n-1]
 			if one.MinT <= last.MaxT {
 				continue
 			}
-			if last.h.Schema == one.h.Schema && histogram.CustomBucketBoundsMatch(last.h.CustomValues, one.h.CustomValues) ||
-				!last.h.UsesCustomBuckets() && !one.h.UsesCustomBuckets() {
+			if addable(last.h, one.h) {
 				if last.h, _, _, err = last.h.Add(one.h); err != nil {
 					return dst, corruptf("add histograms: %v", err)
 				}
@@ -109,18 +109,27 @@ func appendSums(dst, chunks []Chunk, width int64) ([]Chunk, error) {
 				continue
 			}
 		}
-		one.h = one.h.Copy() // Iterators share its spans with other histograms.
 		sums, end = append(sums, one), WindowEnd(one.MaxT, width)
 	}
 	var b Builder
 	for _, sum := range sums {
 		sum.h.CounterResetHint = histogram.GaugeType
-		if err := b.Append(series.Sample{T: sum.MaxT, ST: sum.MinT - 1, FH: sum.h.Compact(0)}); err != nil {
+		s := series.Sample{T: sum.MaxT, ST: sum.MinT - 1, FH: sum.h}
+		s.Compact()
+		if err := b.Append(s); err != nil {
 			return dst, err
 		}
 	}
 	like := Chunk{Enc: Thinned, Data: []byte{packedSums}, WindowMinutes: uint16(width / minuteMillis)}
 	return appendLike(dst, b.Close(nil), like)
+}
+
+// addable reports whether two histograms have a sum that loses no bounds, and that a chunk can hold.
+func addable(a, b *histogram.FloatHistogram) bool {
+	if a.UsesCustomBuckets() || b.UsesCustomBuckets() {
+		return a.Schema == b.Schema && histogram.CustomBucketBoundsMatch(a.CustomValues, b.CustomValues)
+	}
+	return len(a.PositiveBuckets)+len(a.NegativeBuckets)+len(b.PositiveBuckets)+len(b.NegativeBuckets) <= maxBuckets
 }
 
 // appendMissingSums appends the wanted histograms and sums of theirs that no sum of ours contains.

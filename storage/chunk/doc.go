@@ -4,6 +4,9 @@
 // afterwards. Encodings 1-6 have exactly the bytes that Prometheus' tsdb/chunkenc writes for the same samples, so that
 // remote read can stream them unchanged. Later encodings are our own.
 //
+// Stored histograms are read in two forms. Iterator.Sample returns them as they were appended, for whoever copies or encodes them.
+// The iterator's other methods and HistogramColumns return them in a form with which PromQL can compute.
+//
 // # Decimal
 //
 // Most floats are decimal numbers of few digits. A Decimal chunk scales them by a power of ten to integers, and packs the

@@ -7,6 +7,8 @@ import (
 	"github.com/prometheus/prometheus/model/histogram"
 	"github.com/prometheus/prometheus/model/value"
 	"github.com/prometheus/prometheus/tsdb/chunkenc"
+
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 // HistogramColumns has the native histograms of one chunk as columns of numbers, for readers that need the buckets of only a few
@@ -64,8 +66,8 @@ func (h *HistogramColumns) Decode(c Chunk) error {
 // Size returns about how much memory the columns of the last chunk take.
 func (h *HistogramColumns) Size() int { return 8 * (3*len(h.Times) + len(h.ints) + len(h.floats)) }
 
-// At sets a histogram to sample i of a run, with an unknown counter reset hint. It reuses the histogram's buckets. Its spans and
-// bounds are shared, and must not be modified.
+// At sets a histogram to sample i of a run, as Iterator.AtFloatHistogram would, but with an unknown counter reset hint. It reuses the
+// histogram's buckets. Its spans and bounds are shared, and must not be modified.
 func (h *HistogramColumns) At(run *HistogramRun, i int, to *histogram.FloatHistogram) {
 	l := run.layout
 	to.CounterResetHint = histogram.UnknownCounterReset
@@ -81,6 +83,7 @@ func (h *HistogramColumns) At(run *HistogramRun, i int, to *histogram.FloatHisto
 	} else {
 		copyCells(to, h.ints, cell, run.bucketStride)
 	}
+	series.Sample{FH: to}.MakeQueryable()
 }
 
 // copyCells sets the zero count and the buckets of a histogram from the cells that begin at a position.

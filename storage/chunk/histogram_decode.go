@@ -38,9 +38,9 @@ func (d *intHistogramDecoder) decode(to *HistogramColumns, c Chunk) error {
 	if _, err := libraryChunk(c); err != nil { // This also bounds the layout.
 		return err
 	}
-	d.bits = bitReader{b: c.Data[3:]}
+	d.bits = bitReader{b: c.Data[libraryHeaderBytes:]}
 	defer func() { d.bits.b = nil }() // It may keep a whole block in memory.
-	l := d.readLayout()
+	l := d.bits.layout()
 
 	for i := range c.Samples {
 		if i == 0 {
@@ -71,14 +71,14 @@ func (d *intHistogramDecoder) decode(to *HistogramColumns, c Chunk) error {
 	return nil
 }
 
-// readLayout reads what checkLayout has checked.
-func (d *intHistogramDecoder) readLayout() *layout {
+// layout reads what checkLayout has checked.
+func (r *bitReader) layout() *layout {
 	const (
 		wholeThreshold = 255 // The float follows. Other bytes are 0, or stand for a power of two.
 		thresholdBias  = 243
 		boundsPerUnit  = 1000
 	)
-	r, l := &d.bits, &layout{}
+	l := &layout{}
 	switch threshold := r.read(8); threshold {
 	case 0:
 	case wholeThreshold:
@@ -87,8 +87,8 @@ func (d *intHistogramDecoder) readLayout() *layout {
 		l.zeroThreshold = math.Ldexp(0.5, int(threshold)-thresholdBias)
 	}
 	l.schema = int32(r.varbit(true))
-	l.positive, l.positives = d.readSpans()
-	l.negative, l.negatives = d.readSpans()
+	l.positive, l.positives = r.spans()
+	l.negative, l.negatives = r.spans()
 	if !histogram.IsCustomBucketsSchema(l.schema) {
 		return l
 	}
@@ -104,10 +104,10 @@ func (d *intHistogramDecoder) readLayout() *layout {
 	return l
 }
 
-func (d *intHistogramDecoder) readSpans() (spans []histogram.Span, buckets int) {
-	for range d.bits.varbit(false) {
-		length := d.bits.varbit(false)
-		spans = append(spans, histogram.Span{Length: uint32(length), Offset: int32(d.bits.varbit(true))})
+func (r *bitReader) spans() (spans []histogram.Span, buckets int) {
+	for range r.varbit(false) {
+		length := r.varbit(false)
+		spans = append(spans, histogram.Span{Length: uint32(length), Offset: int32(r.varbit(true))})
 		buckets += int(length)
 	}
 	return spans, buckets

@@ -241,21 +241,23 @@ func (c *cursor) sample() series.Sample {
 	default:
 		s.V = c.values[c.i]
 	}
-	return s
+	return asAppended(s)
 }
 
-// Sample returns the current sample in its general form. The caller owns its histogram.
+// Sample returns the current sample as it is stored, for whoever passes it on. The caller owns its histogram.
 func (it *Iterator) Sample() series.Sample {
 	s := series.Sample{T: it.cur.t, ST: it.cur.st()}
 	switch it.cur.typ {
 	case chunkenc.ValHistogram:
-		_, s.H = it.AtHistogram(&histogram.Histogram{})
+		_, s.H = it.cur.others.AtHistogram(&histogram.Histogram{})
+		it.adjustHint(&s.H.CounterResetHint)
 	case chunkenc.ValFloatHistogram:
-		_, s.FH = it.AtFloatHistogram(&histogram.FloatHistogram{})
+		_, s.FH = it.cur.others.AtFloatHistogram(&histogram.FloatHistogram{})
+		it.adjustHint(&s.FH.CounterResetHint)
 	default:
 		s.V = it.cur.values[it.cur.i]
 	}
-	return s
+	return asAppended(s)
 }
 
 // At returns the current float sample.
@@ -267,22 +269,27 @@ func (it *Iterator) AtT() int64 { return it.cur.t }
 // AtST returns the current start timestamp, 0 if unknown.
 func (it *Iterator) AtST() int64 { return it.cur.st() }
 
-// AtHistogram returns the current histogram.
+// AtHistogram returns the current histogram for a query: see series.Sample.MakeQueryable.
 func (it *Iterator) AtHistogram(h *histogram.Histogram) (int64, *histogram.Histogram) {
 	t, h := it.cur.others.AtHistogram(h)
-	if !it.alone && !it.consecutive && h.CounterResetHint != histogram.GaugeType {
-		h.CounterResetHint = histogram.UnknownCounterReset
-	}
+	it.adjustHint(&h.CounterResetHint)
+	series.Sample{H: h}.MakeQueryable()
 	return t, h
 }
 
-// AtFloatHistogram returns the current histogram of either kind as floats.
+// AtFloatHistogram is AtHistogram for either kind, as floats.
 func (it *Iterator) AtFloatHistogram(h *histogram.FloatHistogram) (int64, *histogram.FloatHistogram) {
 	t, h := it.cur.others.AtFloatHistogram(h)
-	if !it.alone && !it.consecutive && h.CounterResetHint != histogram.GaugeType {
-		h.CounterResetHint = histogram.UnknownCounterReset
-	}
+	it.adjustHint(&h.CounterResetHint)
+	series.Sample{FH: h}.MakeQueryable()
 	return t, h
+}
+
+// adjustHint makes the hint of the current histogram unknown if it does not refer to the previous sample.
+func (it *Iterator) adjustHint(hint *histogram.CounterResetHint) {
+	if !it.alone && !it.consecutive && *hint != histogram.GaugeType {
+		*hint = histogram.UnknownCounterReset
+	}
 }
 
 // Err returns the error that ended the iteration early. Call it after the end.

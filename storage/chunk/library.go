@@ -56,10 +56,13 @@ func (e Encoding) Float() bool {
 	return e == XOR || e == XOR2 || e == Decimal || e == Windows || e == Raw
 }
 
+// libraryHeaderBytes is the size of what precedes the layout in a chunk of histograms.
+const libraryHeaderBytes = 3
+
 // libraryChunk returns c as a chunk of the library. It first checks the layout of histograms: the library would allocate as
 // many buckets as corrupt data requests.
 func libraryChunk(c Chunk) (chunkenc.Chunk, error) {
-	if len(c.Data) < 3 {
+	if len(c.Data) < libraryHeaderBytes {
 		return nil, corruptf("%d bytes", len(c.Data))
 	}
 	num := int(binary.BigEndian.Uint16(c.Data))
@@ -68,7 +71,7 @@ func libraryChunk(c Chunk) (chunkenc.Chunk, error) {
 		num &= 1<<14 - 1 // The bits above are the counter reset header.
 		fallthrough
 	case Histogram, FloatHistogram:
-		if err := checkLayout(c.Data[3:]); err != nil {
+		if err := checkLayout(c.Data[libraryHeaderBytes:]); err != nil {
 			return nil, err
 		}
 	case XOR2:
@@ -80,9 +83,6 @@ func libraryChunk(c Chunk) (chunkenc.Chunk, error) {
 	}
 	return chunkenc.FromData(c.Enc.Library(), c.Data)
 }
-
-// maxBuckets limits the buckets of a histogram on each side, far above what clients send.
-const maxBuckets = 1 << 16
 
 // checkLayout checks the beginning of a histogram chunk, which defines the buckets of all its samples:
 //
@@ -104,8 +104,8 @@ func checkLayout(b []byte) error {
 		for n := r.varbit(false); n > 0 && !r.failed; n-- {
 			length := r.varbit(false)
 			r.varbit(true)
-			if length > maxBuckets || buckets+length > maxBuckets {
-				return corruptf("histogram of more than %d buckets", maxBuckets)
+			if length > maxOvergrownBuckets || buckets+length > maxOvergrownBuckets {
+				return corruptf("histogram of more than %d buckets", maxOvergrownBuckets)
 			}
 			buckets += length
 		}

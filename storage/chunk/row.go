@@ -53,6 +53,23 @@ func (s *rowState) follows() (minT, maxT int64, ok bool) {
 	return minT, maxT, l.MinT <= l.MaxT && l.MaxT <= minT && minT <= maxT
 }
 
+// RowLength returns how many of the first chunks certainly fit into one row. It is at least one, if there are any.
+func RowLength(chunks []Chunk) int {
+	const maxHeaderBytes = 48
+	bytes := 1
+	for i := range chunks {
+		c := &chunks[i]
+		bytes += maxHeaderBytes + len(c.Data)
+		if c.Times != nil { // A row may have to include them.
+			bytes += c.Samples * binary.MaxVarintLen64
+		}
+		if i > 0 && bytes > MaxRowBytes || i == MaxRowChunks {
+			return i
+		}
+	}
+	return len(chunks)
+}
+
 // AppendRow appends a row with the given chunks, sorted by MinT, to dst. columns may be nil; it has the column number of
 // each chunk whose timestamps are stored in a column and not in the row.
 func AppendRow(dst []byte, chunks []Chunk, columns []uint32) ([]byte, error) {

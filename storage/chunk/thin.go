@@ -116,7 +116,7 @@ func thinAgain(dst, chunks []Chunk, width int64) ([]Chunk, error) {
 	return append(dst, thinned...), nil
 }
 
-// appendThinned appends chunks of histograms as Thinned ones. Those that can't be packed stay as they are.
+// appendThinned appends chunks of histograms as Thinned ones. Only a single histogram that is too large to be packed stays as it is.
 func appendThinned(dst, chunks []Chunk) ([]Chunk, error) {
 	e := encoders.Get().(*encoder)
 	defer encoders.Put(e)
@@ -126,7 +126,10 @@ func appendThinned(dst, chunks []Chunk) ([]Chunk, error) {
 			return dst, err
 		}
 		if n == 0 {
-			dst, chunks = append(dst, chunks[0]), chunks[1:]
+			if dst, err = appendThinnedHalves(dst, chunks[0]); err != nil {
+				return dst, err
+			}
+			chunks = chunks[1:]
 			continue
 		}
 		e.buf = e.appendHistograms(e.buf[:0])
@@ -138,20 +141,44 @@ func appendThinned(dst, chunks []Chunk) ([]Chunk, error) {
 	return dst, nil
 }
 
+// appendThinnedHalves is appendThinned for a chunk with too many buckets to be packed as a whole. Left as it is, it would pass for raw
+// samples.
+func appendThinnedHalves(dst []Chunk, c Chunk) ([]Chunk, error) {
+	if c.Samples == 1 {
+		return append(dst, c), nil
+	}
+	middle := c.MinT + (c.MaxT-c.MinT)/2
+	halves, err := Cut(nil, c, func(t int64) int64 {
+		if t <= middle {
+			return middle
+		}
+		return c.MaxT
+	})
+	if err != nil {
+		return dst, err
+	}
+	return appendThinned(dst, halves)
+}
+
 // isReset reports whether a counter was reset between two adjacent histograms.
 func isReset(before, s series.Sample) bool {
 	a, b := floatsOf(before), floatsOf(s)
 	if a == nil || b == nil || b.CounterResetHint == histogram.GaugeType {
 		return false
 	}
-	// The library panics if the bounds differ and a bucket lies beyond its own.
-	beyond := func(h *histogram.FloatHistogram) bool { return h.UsesCustomBuckets() && checkCustomBuckets(h) != nil }
-	return !slices.Equal(a.CustomValues, b.CustomValues) && (beyond(a) || beyond(b)) || b.DetectReset(a)
+	return b.DetectReset(a)
 }
 
-func floatsOf(s series.Sample) *histogram.FloatHistogram {
-	if s.H != nil {
-		return s.H.ToFloat(nil)
+// floatsOf returns a stored histogram in the form that queries get, or nil for a float. It does not modify the sample.
+func floatsOf(s series.Sample) (h *histogram.FloatHistogram) {
+	switch {
+	case s.H != nil:
+		h = s.H.ToFloat(nil)
+	case s.FH != nil:
+		h = new(*s.FH)
+	default:
+		return nil
 	}
-	return s.FH
+	series.Sample{FH: h}.MakeQueryable()
+	return h
 }

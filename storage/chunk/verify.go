@@ -1,7 +1,6 @@
 package chunk
 
 import (
-	"errors"
 	"fmt"
 	"math"
 	"unsafe"
@@ -12,15 +11,8 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// ErrTooManyBuckets is returned for a histogram beyond Verifier.MaxBuckets.
-var ErrTooManyBuckets = errors.New("too many buckets")
-
-// Verifier checks chunks from untrusted sources. It reuses its memory, and is not safe for concurrent use.
+// Verifier checks chunks from untrusted sources against the format. It reuses its memory, and is not safe for concurrent use.
 type Verifier struct {
-	// MaxBuckets limits the buckets, spans and custom bounds of a histogram; zero means no limit. Empty buckets do not count,
-	// since a chunk adds those of its other histograms.
-	MaxBuckets int
-
 	cursor  cursor
 	windows []Window
 	h       histogram.FloatHistogram
@@ -74,20 +66,19 @@ func verifyTimes(c Chunk, ts []int64) error {
 }
 
 func (v *Verifier) verifyHistogram(h *histogram.FloatHistogram) error {
-	err := checkSample(series.Sample{FH: h})
+	v.numbers += int64(len(h.PositiveBuckets) + len(h.NegativeBuckets) + len(h.PositiveSpans) + len(h.NegativeSpans) + len(h.CustomValues))
+
+	// In an overgrown chunk, only the buckets that are not empty have to be a valid layout.
+	s := series.Sample{FH: h}
+	if overgrownSpans(h.PositiveSpans) || overgrownSpans(h.NegativeSpans) {
+		s = v.cursor.sample()
+	}
+	err := checkSample(s)
 	if err == nil && h.UsesCustomBuckets() {
 		err = checkCustomBuckets(h)
 	}
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrCorrupt, err)
-	}
-	buckets := len(h.PositiveBuckets) + len(h.NegativeBuckets)
-	v.numbers += int64(buckets + len(h.PositiveSpans) + len(h.NegativeSpans) + len(h.CustomValues))
-	if v.MaxBuckets > 0 && buckets > v.MaxBuckets {
-		buckets = nonZero(h.PositiveBuckets) + nonZero(h.NegativeBuckets)
-	}
-	if n := max(buckets, len(h.PositiveSpans)+len(h.NegativeSpans), len(h.CustomValues)); v.MaxBuckets > 0 && n > v.MaxBuckets {
-		return fmt.Errorf("%w: %d buckets, spans or bounds, the limit is %d", ErrTooManyBuckets, n, v.MaxBuckets)
 	}
 	return nil
 }
@@ -110,15 +101,6 @@ func checkCustomBuckets(h *histogram.FloatHistogram) error {
 		return histogram.ErrHistogramCustomBucketsMismatch
 	}
 	return nil
-}
-
-func nonZero(counts []float64) (n int) {
-	for _, c := range counts {
-		if c != 0 {
-			n++
-		}
-	}
-	return n
 }
 
 func (v *Verifier) verifyWindows(c Chunk) (err error) {

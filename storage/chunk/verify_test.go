@@ -67,7 +67,7 @@ func TestVerifyRejects(t *testing.T) {
 	unordered, _ := (&Builder{xor: xor}).Open(nil)
 	early := histograms(nil)
 	early.MinT--
-	v := Verifier{MaxBuckets: 2}
+	var v Verifier
 	for name, c := range map[string]Chunk{
 		"empty":     {Enc: XOR},
 		"raw":       {Enc: Raw, Samples: 1},
@@ -82,7 +82,5 @@ func TestVerifyRejects(t *testing.T) {
 		require.ErrorIs(t, v.Verify(c), ErrCorrupt, name)
 	}
 	require.NoError(t, v.Verify(custom(2, 1, 2)))
-	three := []histogram.Span{{Length: 3}}
-	require.ErrorIs(t, v.Verify(histograms(three, 1, 1, 1)), ErrTooManyBuckets)
-	require.NoError(t, v.Verify(histograms(three, 1, 0, 1)))
+	require.NoError(t, v.Verify(histograms([]histogram.Span{{Length: 3}}, 1, 0, 1)))
 }
