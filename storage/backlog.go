@@ -32,7 +32,7 @@ func (db *DB) WaitForMerges(ctx context.Context) error {
 func unmergedParts(parts []*part) (n int) {
 	dayOf := func(p *part) int64 { return floor(p.Meta().Part.Start, dayMillis) }
 	for i := 1; i < len(parts); i++ {
-		if dayOf(parts[i]) == dayOf(parts[i-1]) {
+		if dayOf(parts[i]) == dayOf(parts[i-1]) && !isOverflow(parts, i) {
 			n++
 		}
 	}

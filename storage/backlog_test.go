@@ -40,7 +40,7 @@ func TestWaitForMerges(t *testing.T) {
 		require.ErrorIs(t, waitDuringRewrite(), context.DeadlineExceeded)
 		require.Equal(t, time.Minute.Seconds(), testutil.ToFloat64(db.metrics.mergeWait))
 
-		time.AfterFunc(time.Minute/2, func() { db.parts.replace(db.parts.snapshot()[:1], nil) })
+		time.AfterFunc(time.Minute/2, func() { db.parts.replace(db.parts.snapshot()[:1]) })
 		require.NoError(t, waitDuringRewrite())
 	})
 }

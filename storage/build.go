@@ -46,7 +46,7 @@ func maintenanceWorkers(cores int) int { return min(max(cores/4, 2), cores) }
 type building struct {
 	db          *DB
 	meta        block.Meta               // of each part, except for its start
-	builders    map[int64]*block.Builder // by the start of their slot
+	builders    map[int64]*block.Builder // by the start of their part
 	recoders    []*recoder
 	interrupted func() error
 	format      byte // what the data directory must be marked with
@@ -64,7 +64,9 @@ func (db *DB) build(ctx context.Context, f *head.Flush, m flushCursor, width uin
 	db.maintenance.nextSeq++
 	packStarts := db.MayPackStarts()
 	for range encodingWorkers(db.head.Active(), runtime.GOMAXPROCS(0)) {
-		b.recoders = append(b.recoders, &recoder{slot: db.opts.Slot.Milliseconds(), packStarts: packStarts, interrupted: b.interrupted})
+		b.recoders = append(b.recoders, &recoder{
+			slot: db.opts.Slot.Milliseconds(), packStarts: packStarts, interrupted: b.interrupted, unprocessed: db.reportUnprocessed,
+		})
 	}
 
 	for shard := 0; shard < 1<<width && err == nil; shard++ {
@@ -101,12 +103,13 @@ func (b *building) addShards(f *head.Flush, shards *series.ShardSet) error {
 	}
 
 	// A builder sorts its series, so the part does not depend on which recoder got which.
+	add := func(name keys.Part, row partRow) error { return b.builder(name.Start).Add(row.Series) }
 	for _, r := range b.recoders {
 		for _, s := range r.done {
 			if b.format == 0 && s.NewSince03() {
 				b.format = withStarts
 			}
-			if err := b.builder(floor(s.Chunks[0].MinT, r.slot)).Add(s); err != nil {
+			if err := eachRow(keys.Part{Start: floor(s.Chunks[0].MinT, r.slot)}, r.slot, partRow{Series: s}, add); err != nil {
 				return err
 			}
 		}
@@ -131,7 +134,7 @@ func (b *building) spill() error {
 	return nil
 }
 
-// builder returns the builder of a slot.
+// builder returns the builder of a slot, or of one of its overflow parts.
 func (b *building) builder(start int64) *block.Builder {
 	if b.builders[start] == nil {
 		b.meta.Part.Start = start

@@ -63,7 +63,7 @@ func TestChanges(t *testing.T) {
 	parts := db.parts.snapshot()
 	require.NotEmpty(t, parts)
 	db.maintenance.Lock()
-	db.supersede(parts[:1], nil)
+	db.supersede(parts[:1])
 	db.maintenance.Unlock()
 	require.Equal(t, []series.Span{around(at - dayMillis)}, since(), "a dropped part")
 

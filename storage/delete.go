@@ -28,6 +28,8 @@ type tombstone struct {
 	Matchers []series.KeptMatcher `json:"matchers"`
 	// Corrections take the place of matchers in a tombstone of DB.Correct. The encoded form is dropped once it is on disk.
 	Corrections []byte `json:"corrections,omitempty"`
+	// Chunk, unless it is nil, limits the tombstone to the chunk with this time range: see narrowedTo.
+	Chunk *chunk.Interval `json:"chunk,omitempty"`
 
 	matchers    []*labels.Matcher
 	corrections chunk.Corrections
@@ -213,22 +215,29 @@ func hideDeleted(run []chunk.Series, seq uint32, stones []*tombstone) ([]chunk.S
 	kept := run[:0]
 	for _, s := range run {
 		var gone []chunk.Interval
+		var narrowed []*tombstone
 		for _, t := range stones {
 			switch {
 			case seq > t.MaxSeq:
 			case t.corrections != nil:
 				var err error
 				if s.Chunks, err = t.corrections.Apply(s); err != nil {
-					return nil, fmt.Errorf("correct samples of %s: %w", s.Labels, err)
+					return nil, fmt.Errorf("correct samples of %s: %w: %w", s.Labels, errUnreadable, err)
 				}
-			case s.Labels.Matches(t.matchers):
+			case !s.Labels.Matches(t.matchers):
+			case t.Chunk != nil:
+				narrowed = append(narrowed, t)
+			default:
 				gone = append(gone, chunk.Interval{MinT: t.Mint, MaxT: t.Maxt})
 			}
 		}
-		if len(gone) > 0 {
+		if len(gone)+len(narrowed) > 0 {
 			chunks, err := chunk.Without(s.Chunks, gone)
+			for i := 0; i < len(narrowed) && err == nil; i++ {
+				chunks, err = narrowed[i].hideInChunk(chunks)
+			}
 			if err != nil {
-				return nil, fmt.Errorf("hide deleted samples of %s: %w", s.Labels, err)
+				return nil, fmt.Errorf("hide deleted samples of %s: %w: %w", s.Labels, errUnreadable, err)
 			}
 			s.Chunks = chunks
 		}
@@ -369,7 +378,7 @@ func (db *DB) forgetDeleted(ctx context.Context, stones []*tombstone) error {
 
 	gone := 0
 	for _, s := range stones {
-		if s.corrections != nil {
+		if s.corrections != nil || s.Chunk != nil {
 			continue
 		}
 		n, err := db.head.Forget(s.matchers)

@@ -51,6 +51,8 @@
 //     change. Each checkpoint has a snapshot of the change log.
 //   - A select never misses a sample: it reads the head first and the list of parts second, and a flush adds its parts to
 //     the list before the head drops the samples.
+//   - One series never fails a flush or a merge. It is kept as it is if it can't be processed (unprocessed.go), and continues in
+//     further parts if it is too large for one (overflow.go).
 //   - No record is acknowledged while the disk is nearly full. The reserve is left for flushes and checkpoints, which free
 //     space.
 //

@@ -104,6 +104,9 @@ type month struct {
 func (f *downsamplePolicy) months(parts []retained) map[int64]month {
 	months := map[int64]month{}
 	for _, p := range parts {
+		if p.overflow {
+			continue
+		}
 		m := months[monthOf(p.start)]
 		m.parts, m.width, m.busy = m.parts+1, max(m.width, p.width), m.busy || p.width == 0
 		m.bytes, m.largest = m.bytes+p.bytes, max(m.largest, p.bytes)

@@ -31,17 +31,13 @@ func (db *DB) EstimateBytes(ctx context.Context, sel series.Selector) (int64, er
 		if shares[i] == 0 {
 			continue
 		}
-		p := listed.acquire()
-		if p == nil {
-			continue
+		for p := range listed.current {
+			n, err := db.estimatePart(p, s.selectorFor(i), s.stones)
+			if err != nil {
+				return 0, err
+			}
+			total += int64(shares[i] * float64(n))
 		}
-
-		n, err := db.estimatePart(p, s.selectorFor(i), s.stones)
-		p.release()
-		if err != nil {
-			return 0, err
-		}
-		total += int64(shares[i] * float64(n))
 	}
 	return total, nil
 }

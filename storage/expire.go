@@ -78,7 +78,7 @@ func hideExpired(run []chunk.Series, h expiry.History) (kept []chunk.Series, err
 	kept = run[:0]
 	for _, s := range run {
 		if s.Chunks, err = chunk.Clip(s.Chunks, h.Cutoff(s.Labels), math.MaxInt64); err != nil {
-			return nil, fmt.Errorf("hide expired samples of %s: %w", s.Labels, err)
+			return nil, fmt.Errorf("hide expired samples of %s: %w: %w", s.Labels, errUnreadable, err)
 		} else if len(s.Chunks) > 0 {
 			kept = append(kept, s)
 		}

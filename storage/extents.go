@@ -64,18 +64,14 @@ func (db *DB) eachSize(ctx context.Context, within series.Span, bits uint8, visi
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		p := listed.acquire()
-		if p == nil {
-			continue
+		for p := range listed.current {
+			clear(sizes)
+			err := p.EstimateShards(db.store, func(first series.Fingerprint, bytes int64) { sizes[first.Shard(bits)] += bytes })
+			if err != nil {
+				return db.readError("estimate the size of", p, err)
+			}
+			visit(p.span(), sizes)
 		}
-
-		clear(sizes)
-		err := p.EstimateShards(db.store, func(first series.Fingerprint, bytes int64) { sizes[first.Shard(bits)] += bytes })
-		p.release()
-		if err != nil {
-			return db.readError("estimate the size of", p, err)
-		}
-		visit(p.span(), sizes)
 	}
 
 	// The head does not count by shard.

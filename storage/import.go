@@ -69,10 +69,9 @@ type importing struct {
 
 // unfinishedSeries is a series that waits for the workers.
 type unfinishedSeries struct {
-	chunk.Series
+	partRow
 	part   keys.Part
 	finish finisher
-	days   []chunk.Chunk
 }
 
 // importedPart has the series of a part that is yet to be written and, if it is downsampled, their one-day windows.
@@ -106,7 +105,7 @@ func (in *importing) addTo(name keys.Part, s chunk.Series, finish finisher) erro
 	}
 	s = left[0]
 	s.Chunks = slices.Clone(s.Chunks) // The caller may reuse the list.
-	in.unfinished = append(in.unfinished, unfinishedSeries{Series: s, part: name, finish: finish})
+	in.unfinished = append(in.unfinished, unfinishedSeries{partRow: partRow{Series: s}, part: name, finish: finish})
 	in.unfinishedBytes += memoryOf(s)
 	if in.unfinishedBytes < int64(in.workers)*mergeWorkerBytes {
 		return nil
@@ -117,7 +116,7 @@ func (in *importing) addTo(name keys.Part, s chunk.Series, finish finisher) erro
 // finishAll finishes the series that wait for it, and adds them to their parts. Computing windows is most of the work of a move.
 func (in *importing) finishAll() error {
 	err := withWorkers(in.workers, in.unfinished, func(s *unfinishedSeries) (err error) {
-		if s.Chunks, s.days, err = s.finish(s.Series); err != nil {
+		if s.partRow, err = s.finish.row(s.Series); err != nil {
 			return fmt.Errorf("import chunks of %s: %w", s.Labels, err)
 		}
 		return nil
@@ -127,8 +126,11 @@ func (in *importing) finishAll() error {
 	}
 
 	for _, s := range in.unfinished {
-		if len(s.Chunks) > 0 {
-			in.addFinished(s.part, s.Series, chunk.Series{Fingerprint: s.Fingerprint, Labels: s.Labels, Chunks: s.days})
+		if len(s.Chunks) == 0 {
+			continue
+		}
+		if err := eachRow(s.part, dayMillis, s.partRow, in.addFinished); err != nil {
+			return err
 		}
 	}
 	clear(in.unfinished)
@@ -136,7 +138,8 @@ func (in *importing) finishAll() error {
 	return nil
 }
 
-func (in *importing) addFinished(name keys.Part, s, days chunk.Series) {
+func (in *importing) addFinished(name keys.Part, row partRow) error {
+	s, days := row.Series, row.daysSeries()
 	p := in.parts[name]
 	if p == nil {
 		p = &importedPart{}
@@ -158,6 +161,7 @@ func (in *importing) addFinished(name keys.Part, s, days chunk.Series) {
 			in.format |= withWidths
 		}
 	}
+	return nil
 }
 
 // memoryOf returns the memory that a series takes.
@@ -210,7 +214,7 @@ func (in *importing) write(ctx context.Context) error {
 		m := p.Meta()
 		changed := chunk.Interval{MinT: m.MinT, MaxT: m.MaxT}.Widen(widths[m.Part.Tier])
 		db.changes.Add(series.Span{Mint: changed.MinT, Maxt: changed.MaxT})
-		db.maintenance.imports.add(m.Part.Start)
+		db.maintenance.imports.add(floor(m.Part.Start, dayMillis))
 	}
 	in.info.Parts += written.Parts
 	in.info.Series += written.Series

@@ -272,7 +272,7 @@ func TestRetentionOnFullDiskIsRecorded(t *testing.T) {
 	full.Store(true)
 	_, err := db.Backfill(t.Context(), sampleOfMinute(1))
 	require.ErrorIs(t, err, ErrFull, "samples are not added without a record")
-	db.supersede(db.parts.snapshot(), nil)
+	db.supersede(db.parts.snapshot())
 	require.Empty(t, readAll(t, db.DB))
 	_, h := before.since(t, db)
 	require.Equal(t, startsOf(10*time.Second, 0), h.Rewritten)

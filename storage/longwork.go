@@ -7,7 +7,6 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/barograph-db/barograph/storage/block"
 	"github.com/barograph-db/barograph/storage/keys"
 )
 
@@ -47,9 +46,9 @@ type longWork struct {
 	inputs []*part
 
 	// These are zero for an inspection.
-	result   keys.Part
-	builders []*block.Builder
-	spare    int64 // bytes that must stay free on the disk
+	result keys.Part
+	output *mergeResult
+	spare  int64 // bytes that must stay free on the disk
 
 	abandoned atomic.Pointer[abandonReason]
 	stopped   chan struct{} // closed once it uses neither inputs nor builders
@@ -98,7 +97,7 @@ func (db *DB) runUnlocked(ctx context.Context, w *longWork, run func(interrupted
 
 		err := run(interrupted)
 		if err != nil {
-			discard(w.builders) // Not under the lock, whose holder may be waiting for this space.
+			w.output.discard() // Not under the lock, whose holder may be waiting for this space.
 		}
 		return err
 	}()
@@ -120,7 +119,7 @@ func (db *DB) abandonIf(reason abandonReason, inTheWay func(*longWork) bool) boo
 
 	w.abandoned.Store(&reason)
 	<-w.stopped
-	discard(w.builders) // It may have been complete, and waiting for the lock.
+	w.output.discard() // It may have been complete, and waiting for the lock.
 	db.maintenance.running = nil
 
 	if w.writes() {
@@ -135,7 +134,7 @@ func (db *DB) abandonReaderOf(p *part) {
 }
 
 // writes reports whether the work is a rewrite.
-func (w *longWork) writes() bool { return len(w.builders) > 0 }
+func (w *longWork) writes() bool { return w.output != nil }
 
 // escapesDrop reports whether shards that are dropped from the parts before a sequence number would be back in the result.
 func (w *longWork) escapesDrop(before uint32) bool {

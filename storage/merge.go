@@ -16,6 +16,19 @@ import (
 // them, if any. It may be called concurrently.
 type finisher func(chunk.Series) (chunks, days []chunk.Chunk, err error)
 
+// row finishes a series. After an error, which includes a panic, it returns the series as it was.
+func (finish finisher) row(s chunk.Series) (partRow, error) {
+	row := partRow{Series: s}
+	err := attempt(func() (err error) {
+		row.Chunks, row.days, err = finish(s)
+		return err
+	})
+	if err != nil {
+		return partRow{Series: s}, err
+	}
+	return row, nil
+}
+
 // merge writes the series of several parts into one, without the samples that were deleted or had expired when it was created. It
 // works on a few series at a time, so its memory is that of the scan and the builders.
 //
@@ -27,16 +40,18 @@ type merge struct {
 	stones   []*tombstone
 	expired  []expiry.History // of each input
 	bandBits uint8
-	builders []*block.Builder
+	result   *mergeResult
 	finish   finisher
 	// copyable are the inputs whose windows of a day are scanned, after all inputs.
 	copyable []*part
+	// keptStones must apply to the result, since it has unreadable chunks from which their samples could not be removed.
+	keptStones []*tombstone
 }
 
 // newMerge prepares the merge of a job. The caller holds the maintenance lock, which the merge itself does not need.
 func (db *DB) newMerge(job rewriteJob) *merge {
 	m := &merge{db: db, inputs: job.inputs, stones: db.deletes.all(), bandBits: db.mergeBandBits(job.inputs), finish: job.finish}
-	m.builders = db.resultBuilders(job, m.bandBits)
+	m.result = db.newMergeResult(job, m.bandBits)
 	if m.finish == nil {
 		m.finish = db.finisherOf(job.as.Tier)
 	}
@@ -62,18 +77,16 @@ func (m *merge) run(interrupted func() error) (builtParts, error) {
 	for _, p := range m.copyable {
 		scanned = append(scanned, p.days)
 	}
-	for _, b := range m.builders {
-		b.InterruptWith(interrupted)
-	}
+	m.result.interrupted = interrupted
 
-	batch := &mergeBatch{db: m.db, builders: m.builders, finish: m.finish, workers: encodingWorkers(maxSeries, runtime.GOMAXPROCS(0))}
+	batch := &mergeBatch{db: m.db, result: m.result, finish: m.finish, workers: encodingWorkers(maxSeries, runtime.GOMAXPROCS(0))}
 	var chunks []chunk.Chunk
 	err := block.ScanInBands(m.db.store, scanned, m.bandBits, func(pieces []block.Piece) (err error) {
 		if err := interrupted(); err != nil {
 			return err
 		}
 		if m.unchanged(pieces) {
-			return batch.add(mergedSeries{Series: pieces[0].Series, days: pieces[1].Chunks, finished: true})
+			return batch.add(mergedSeries{partRow: partRow{Series: pieces[0].Series, days: pieces[1].Chunks}, finished: true})
 		}
 
 		chunks, err = m.appendVisible(chunks[:0], pieces)
@@ -84,7 +97,7 @@ func (m *merge) run(interrupted func() error) (builtParts, error) {
 		s := pieces[0].Series
 		s.Chunks = chunks
 		slices.SortStableFunc(chunks, func(a, b chunk.Chunk) int { return cmp.Compare(a.MinT, b.MinT) })
-		return batch.add(mergedSeries{Series: s})
+		return batch.add(mergedSeries{partRow: partRow{Series: s}})
 	})
 	if failed, ok := errors.AsType[*block.ScanError](err); ok {
 		err = m.scanError(failed)
@@ -95,7 +108,7 @@ func (m *merge) run(interrupted func() error) (builtParts, error) {
 	if err != nil || !batch.written {
 		return builtParts{}, err
 	}
-	return m.db.finishParts(m.builders)
+	return m.db.finishParts(m.result.builders)
 }
 
 // unchanged reports whether the pieces are a series of one input and its windows of a day, and nothing of it is hidden.
@@ -126,19 +139,45 @@ func (m *merge) appendVisible(dst []chunk.Chunk, pieces []block.Piece) ([]chunk.
 		if piece.Part >= len(m.inputs) {
 			break // The rest are windows of a day.
 		}
-		p := m.inputs[piece.Part]
-		left, err := hideDeleted([]chunk.Series{piece.Series}, p.Meta().Part.Seq, m.stones)
-		if err == nil {
-			left, err = hideExpired(left, m.expired[piece.Part])
+		visible, err := m.visible(piece.Part, piece.Series)
+		if err != nil {
+			visible, err = m.visibleWithUnreadable(piece.Part, piece.Series, err)
 		}
 		if err != nil {
-			return nil, m.db.readError("merge", p, err)
+			return nil, m.db.readError("merge", m.inputs[piece.Part], err)
 		}
-		if len(left) > 0 {
-			dst = append(dst, left[0].Chunks...)
-		}
+		dst = append(dst, visible...)
 	}
 	return dst, nil
+}
+
+// visible returns the chunks of a series in an input, without deleted and expired samples.
+func (m *merge) visible(input int, s chunk.Series) (chunks []chunk.Chunk, err error) {
+	left, err := hideDeleted([]chunk.Series{s}, m.inputs[input].Meta().Part.Seq, m.stones)
+	if err == nil {
+		left, err = hideExpired(left, m.expired[input])
+	}
+	if err != nil || len(left) == 0 {
+		return nil, err
+	}
+	return left[0].Chunks, nil
+}
+
+// visibleWithUnreadable is visible for a series for which that has failed. It keeps and reports the chunks that are the cause.
+func (m *merge) visibleWithUnreadable(input int, s chunk.Series, cause error) ([]chunk.Chunk, error) {
+	readable, unreadable := s, s
+	readable.Chunks, unreadable.Chunks = splitUnreadable(s.Chunks)
+	visible, err := m.visible(input, readable)
+	if err != nil {
+		return nil, err
+	}
+
+	kept, stones := hideUnreadable(unreadable, reaching(m.stones, m.inputs[input].Meta()), m.expired[input].Cutoff(s.Labels))
+	m.keptStones = append(m.keptStones, stones...)
+	if len(kept) > 0 {
+		m.db.reportUnprocessed(chunk.Series{Labels: s.Labels, Chunks: kept}, cause)
+	}
+	return chunk.JoinSorted(visible, kept), nil
 }
 
 // sealedSamples is the size up to which short chunks are joined. Longer chunks save at most 2 % of space, and a read of one

@@ -1,13 +1,11 @@
 package storage
 
 import (
-	"errors"
 	"fmt"
 	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/barograph-db/barograph/storage/block"
 	"github.com/barograph-db/barograph/storage/chunk"
 )
 
@@ -18,12 +16,12 @@ const (
 	timestampBytes = 8
 )
 
-// mergeBatch collects the series of a merge, finishes them concurrently, and appends them to the builders in their order.
+// mergeBatch collects the series of a merge, finishes them concurrently, and appends them to the result in their order.
 type mergeBatch struct {
-	db       *DB
-	builders []*block.Builder
-	finish   finisher
-	workers  int
+	db      *DB
+	result  *mergeResult
+	finish  finisher
+	workers int
 	// written is set once a series has had samples left.
 	written bool
 
@@ -35,8 +33,7 @@ type mergeBatch struct {
 
 // mergedSeries is a series with its windows of a day, once it is finished.
 type mergedSeries struct {
-	chunk.Series
-	days     []chunk.Chunk
+	partRow
 	finished bool // it was added with its windows of a day, and is written as it is
 }
 
@@ -69,12 +66,9 @@ func (b *mergeBatch) cloneChunks(chunks []chunk.Chunk) []chunk.Chunk {
 	return chunks
 }
 
-// write finishes the pending series, and appends them to the builders.
+// write finishes the pending series, and appends them to the result.
 func (b *mergeBatch) write() error {
 	if err := withWorkers(b.workers, b.pending, b.finishOne); err != nil {
-		if errors.Is(err, chunk.ErrCorrupt) {
-			b.db.metrics.corruptions.Inc()
-		}
 		return err
 	}
 
@@ -91,13 +85,17 @@ func (b *mergeBatch) write() error {
 	return nil
 }
 
-func (b *mergeBatch) finishOne(s *mergedSeries) (err error) {
+// finishOne finishes a series, or keeps it as it is if that fails.
+func (b *mergeBatch) finishOne(s *mergedSeries) error {
 	if s.finished {
 		return nil
 	}
-	if s.Chunks, s.days, err = b.finish(s.Series); err != nil {
-		return fmt.Errorf("merge chunks of %s: %w", s.Labels, err)
+	row, err := b.finish.row(s.Series)
+	if err != nil {
+		b.db.reportUnprocessed(s.Series, fmt.Errorf("merge: %w", err))
+		row.days = row.Chunks
 	}
+	s.partRow = row
 	return nil
 }
 
@@ -123,9 +121,5 @@ func (b *mergeBatch) append(s mergedSeries) error {
 		return nil
 	}
 	b.written = true
-	if err := b.builders[0].Append(s.Series); err != nil || len(b.builders) == 1 {
-		return err
-	}
-	s.Chunks = s.days
-	return b.builders[1].Append(s.Series)
+	return b.result.append(s.partRow)
 }

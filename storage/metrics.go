@@ -11,6 +11,7 @@ type metrics struct {
 	undecodable  prometheus.Counter
 	lost         prometheus.Counter
 	corruptions  prometheus.Counter
+	unprocessed  prometheus.Counter
 	retained     prometheus.Counter
 	expiredBytes prometheus.Counter
 	imported     prometheus.Counter
@@ -52,6 +53,10 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		corruptions: f.NewCounter(prometheus.CounterOpts{
 			Name: "barograph_storage_corruptions_total",
 			Help: "Reads that failed because a part is corrupt.",
+		}),
+		unprocessed: f.NewCounter(prometheus.CounterOpts{
+			Name: "barograph_storage_unprocessed_series_total",
+			Help: "Times that a flush, a seal, a downsampling or a deletion could not process a series, and kept it as it is.",
 		}),
 		expiredBytes: f.NewCounter(prometheus.CounterOpts{
 			Name: "barograph_storage_expired_bytes_total",

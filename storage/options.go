@@ -122,6 +122,8 @@ type Events struct {
 	Retained func(part string)
 	// Damaged is called for each read that finds a corrupt part.
 	Damaged func(DamageInfo)
+	// Unprocessed is called for each series that a flush or a merge could not process, and has kept as it is.
+	Unprocessed func(UnprocessedInfo)
 	// Restored is called when chunks of a damaged scratch file were restored from the log, with the error of the failed read.
 	Restored func(cause error)
 }

@@ -20,9 +20,9 @@ type part struct {
 	daysCorrupt atomic.Bool
 	// use is read-locked while the part is read, and locked to remove it.
 	use sync.RWMutex
-	// gone and successor are guarded by use.
-	gone      bool
-	successor *part // has the samples of a removed part; nil if there is no such part
+	// gone and successors are guarded by use.
+	gone       bool
+	successors []*part // have the samples of a removed part: usually one, and none if the samples are gone
 	// reclaimed says that no more space of hidden shards can be freed in the part. Guarded by maintenance.
 	reclaimed bool
 	// swept is nil until the part has been inspected for expired samples.
@@ -51,23 +51,27 @@ func (db *DB) hide(p *part, shards *series.ShardSet) {
 	p.id.Store(db.lastSummaryID.Add(1))
 }
 
-// acquire returns the part that has p's samples now, read-locked until release; nil if they are gone.
-func (p *part) acquire() *part {
-	for p != nil {
-		p.use.RLock()
-		if !p.gone {
-			return p
-		}
-		next := p.successor
-		p.use.RUnlock()
-		p = next
+// current yields the parts that have p's samples now: itself, or its successors. Each is read-locked while it is yielded.
+func (p *part) current(yield func(*part) bool) { p.visit(yield) }
+
+func (p *part) visit(yield func(*part) bool) (more bool) {
+	p.use.RLock()
+	if !p.gone {
+		defer p.use.RUnlock()
+		return yield(p)
 	}
-	return nil
+	successors := p.successors
+	p.use.RUnlock()
+
+	for _, next := range successors {
+		if !next.visit(yield) {
+			return false
+		}
+	}
+	return true
 }
 
-func (p *part) release() { p.use.RUnlock() }
-
-// partList has the existing parts, sorted by start and sequence number. A snapshot of it stays valid: see part.acquire.
+// partList has the existing parts, sorted by start and sequence number. A snapshot of it stays valid: see part.current.
 type partList struct {
 	mu struct {
 		sync.RWMutex
@@ -89,15 +93,12 @@ func (l *partList) add(ps ...*part) {
 	l.mu.parts = sorted(append(slices.Clone(l.mu.parts), ps...))
 }
 
-// replace atomically replaces parts by successor, or removes them if it is nil.
-func (l *partList) replace(old []*part, successor *part) {
+// replace atomically replaces parts by their successors, if any.
+func (l *partList) replace(old []*part, successors ...*part) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	parts := slices.DeleteFunc(slices.Clone(l.mu.parts), func(p *part) bool { return slices.Contains(old, p) })
-	if successor != nil {
-		parts = append(parts, successor)
-	}
-	l.mu.parts = sorted(parts)
+	l.mu.parts = sorted(append(parts, successors...))
 }
 
 func sorted(parts []*part) []*part {

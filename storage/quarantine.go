@@ -75,7 +75,7 @@ func (db *DB) SetAside(name string) error {
 			db.abandonReaderOf(p)
 			end := db.beginRewrite(p.span())
 			db.quarantinePart(p)
-			db.parts.replace([]*part{p}, nil)
+			db.parts.replace([]*part{p})
 			db.changes.Add(p.span())
 			end()
 		}
@@ -100,6 +100,6 @@ func (db *DB) DropAside(ctx context.Context, name string) error {
 		db.quarantinePart(p)
 		return fmt.Errorf("drop damaged part %s: %w", name, err)
 	}
-	db.supersede([]*part{p}, nil)
+	db.supersede([]*part{p})
 	return db.dropGone(ctx)
 }

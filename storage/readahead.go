@@ -11,11 +11,11 @@ func (db *DB) shareReadAhead(sel series.Selector, parts []*part) []series.ReadAh
 
 	counts, total := make([]int64, len(parts)), int64(0)
 	for i, listed := range parts {
-		if p := listed.acquire(); p != nil {
-			counts[i], _ = p.EstimateSeries(db.store, sel) // The selection reports errors.
-			total += counts[i]
-			p.release()
+		for p := range listed.current {
+			n, _ := p.EstimateSeries(db.store, sel) // The selection reports errors.
+			counts[i] += n
 		}
+		total += counts[i]
 	}
 
 	shares := make([]series.ReadAhead, len(parts))

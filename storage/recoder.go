@@ -11,6 +11,7 @@ type recoder struct {
 	slot        int64 // ms
 	packStarts  bool
 	interrupted func() error
+	unprocessed func(chunk.Series, error)
 
 	// done has the series of the current range of shards, once for each of their slots. They refer to the slabs.
 	done   []chunk.Series
@@ -35,35 +36,44 @@ func (r *recoder) add(s chunk.Series) error {
 			n++
 		}
 
-		kept, err := r.recode(chunks[:n])
-		if err != nil {
-			return fmt.Errorf("encode chunks of %s: %w", s.Labels, err)
+		if err := attempt(func() error { return r.recode(chunks[:n]) }); err != nil {
+			r.unprocessed(chunk.Series{Labels: s.Labels, Chunks: chunks[:n]}, fmt.Errorf("flush: %w", err))
+			r.keep(chunks[:n])
 		}
-		r.done = append(r.done, chunk.Series{Fingerprint: s.Fingerprint, Labels: labels, Chunks: kept})
+		r.done = append(r.done, chunk.Series{Fingerprint: s.Fingerprint, Labels: labels, Chunks: r.copyRecoded()})
 		chunks = chunks[n:]
 	}
 	return nil
 }
 
-// recode merges and encodes the chunks of one slot, and returns a copy of the result.
-func (r *recoder) recode(chunks []chunk.Chunk) (_ []chunk.Chunk, err error) {
+// recode sets recoded to the merged and encoded chunks of one slot.
+func (r *recoder) recode(chunks []chunk.Chunk) (err error) {
 	if r.compacted, err = chunk.Compact(r.compacted[:0], chunks); err != nil {
-		return nil, err
+		return err
 	}
 	if r.packStarts {
 		if r.compacted, err = chunk.PackStarts(r.compacted); err != nil {
-			return nil, err
+			return err
 		}
 	}
-	if r.recoded, r.data, err = chunk.RecodeInto(r.recoded[:0], r.data[:0], r.compacted); err != nil {
-		return nil, err
-	}
+	r.recoded, r.data, err = chunk.RecodeInto(r.recoded[:0], r.data[:0], r.compacted)
+	return err
+}
 
+// keep sets recoded to the chunks as they are, except that a part can't have raw ones.
+func (r *recoder) keep(chunks []chunk.Chunk) {
+	r.recoded = r.recoded[:0]
+	for _, c := range chunks {
+		r.recoded = append(r.recoded, chunk.Finish(c))
+	}
+}
+
+func (r *recoder) copyRecoded() []chunk.Chunk {
 	kept := r.chunks.clone(r.recoded)
 	for i := range kept {
 		kept[i].Data = r.bytes.clone(kept[i].Data)
 	}
-	return kept, nil
+	return kept
 }
 
 // reuse empties done, and keeps its memory for the next range.

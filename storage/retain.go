@@ -14,6 +14,7 @@ type retained struct {
 	start, maxT int64
 	bytes       int64
 	width       int64 // of its windows, in ms; 0 if it has samples
+	overflow    bool
 }
 
 // retainedOf describes parts, in their order.
@@ -21,7 +22,7 @@ func retainedOf(parts []*part) []retained {
 	list := make([]retained, len(parts))
 	for i, p := range parts {
 		m := p.Meta()
-		list[i] = retained{start: m.Part.Start, maxT: m.MaxT, bytes: p.bytes(), width: widths[m.Part.Tier]}
+		list[i] = retained{start: m.Part.Start, maxT: m.MaxT, bytes: p.bytes(), width: widths[m.Part.Tier], overflow: isOverflow(parts, i)}
 	}
 	return list
 }
@@ -73,7 +74,7 @@ func (db *DB) retainLocked(ctx context.Context, now time.Time) error {
 		p := parts[i]
 		db.abandonReaderOf(p)
 		db.keptFrom.Store(max(db.keptFrom.Load(), p.Meta().MaxT+1))
-		db.supersede([]*part{p}, nil)
+		db.supersede([]*part{p})
 		if err := db.dropGone(ctx); err != nil {
 			return err
 		}
@@ -139,17 +140,17 @@ func (db *DB) KeptFrom(now time.Time) int64 {
 
 // supersede removes parts from the list. Their successor, if any, has their samples from now on, also for readers that
 // already have the old parts in a list.
-func (db *DB) supersede(old []*part, successor *part) {
-	db.parts.replace(old, successor)
+func (db *DB) supersede(old []*part, successors ...*part) {
+	db.parts.replace(old, successors...)
 	for _, p := range old {
 		p.use.Lock() // Waits for readers; later ones see that the part is gone.
-		p.gone, p.successor = true, successor
+		p.gone, p.successors = true, successors
 		p.use.Unlock()
 		db.maintenance.gone = append(db.maintenance.gone, p.Meta().Part)
 		if p.days != nil {
 			db.maintenance.gone = append(db.maintenance.gone, p.days.Meta().Part)
 		}
-		if successor == nil {
+		if len(successors) == 0 {
 			db.changes.Add(p.span())
 			end := db.beginRewrite(p.span()) // The part is still on disk.
 			end()

@@ -133,7 +133,7 @@ func TestDropIsTriedAgain(t *testing.T) {
 	cancelled, cancel := context.WithCancel(ctx)
 	cancel()
 	db.maintenance.Lock()
-	db.supersede([]*part{p}, nil)
+	db.supersede([]*part{p})
 	err := db.dropGone(cancelled)
 	left := len(db.maintenance.gone)
 	db.maintenance.Unlock()

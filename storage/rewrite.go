@@ -37,7 +37,8 @@ func (db *DB) finisherOf(tier keys.Tier) finisher {
 	return db.downsampleTo(widths[tier], new(int64))
 }
 
-// rewrite replaces parts by one with the same samples, without deleted ones and duplicates. It returns nil if no sample is left.
+// rewrite replaces parts by one with the same samples, without deleted ones and duplicates. It returns that part, without any
+// overflow parts, or nil if no sample is left.
 // The new part names the old ones, so that after a crash either they or it count: see dropReplaced. The old parts are still on disk
 // when rewrite returns; dropInputs deletes them.
 //
@@ -54,7 +55,7 @@ func (db *DB) rewrite(ctx context.Context, job rewriteJob) (*part, error) {
 	merge := db.newMerge(job)
 
 	var built builtParts
-	work := &longWork{inputs: job.inputs, result: job.as, builders: merge.builders, spare: job.spare}
+	work := &longWork{inputs: job.inputs, result: job.as, output: merge.result, spare: job.spare}
 	err := db.runUnlocked(ctx, work, func(interrupted func() error) (err error) {
 		built, err = merge.run(interrupted)
 		return err
@@ -67,36 +68,25 @@ func (db *DB) rewrite(ctx context.Context, job rewriteJob) (*part, error) {
 		end := db.beginRewrite(job.changed...)
 		defer end()
 	}
+	for _, s := range merge.keptStones {
+		s.MaxSeq = job.as.Seq
+		if err := db.deletes.add(db.store, s, 0); err != nil {
+			merge.result.discard()
+			return nil, err
+		}
+	}
 	if err := db.ingestBuilt(ctx, built); err != nil {
 		return nil, err
 	}
 
-	var successor *part
-	if len(built.parts) > 0 {
-		successor = built.parts[0]
-		db.hide(successor, db.maintenance.dropped.hides(job.as.Seq, db.ShardBits()))
+	for _, p := range built.parts {
+		db.hide(p, db.maintenance.dropped.hides(job.as.Seq, db.ShardBits()))
 	}
-	db.supersede(job.inputs, successor)
-	return successor, nil
-}
-
-// resultBuilders returns the builder of the new part and, if that is downsampled, the builder of its one-day windows.
-func (db *DB) resultBuilders(job rewriteJob, bandBits uint8) []*block.Builder {
-	m := block.Meta{Part: job.as, ShardBits: db.ShardBits(), BandBits: bandBits}
-	for _, p := range job.inputs {
-		m.Replaces = append(m.Replaces, p.Meta().Part)
-		// The log does not need their marks any more. The last mark is kept so that segment numbers keep growing.
-		if p.Meta().FlushedSegment >= m.FlushedSegment {
-			m.FlushedBefore, m.FlushedSegment = p.Meta().FlushedBefore, p.Meta().FlushedSegment
-		}
+	db.supersede(job.inputs, built.parts...)
+	if len(built.parts) == 0 {
+		return nil, nil
 	}
-	slices.SortFunc(m.Replaces, keys.Compare)
-
-	builders := []*block.Builder{db.newBuilder(m)}
-	if job.as.Tier != keys.Raw {
-		builders = append(builders, db.newBuilder(block.Meta{Part: daysOf(job.as), ShardBits: m.ShardBits, BandBits: bandBits}))
-	}
-	return builders
+	return built.parts[0], nil
 }
 
 // dropInputs is dropGone after a rewrite. There may be thousands of inputs, each of which takes two syncs, so it lets short work in

@@ -67,7 +67,11 @@ func sealable(days []day, now, after int64) (d day, ok bool) {
 func (db *DB) days(now int64) []day {
 	var days []day
 	waits := map[int64]dayWait{}
-	for _, p := range db.parts.snapshot() {
+	parts := db.parts.snapshot()
+	for i, p := range parts {
+		if isOverflow(parts, i) {
+			continue
+		}
 		m := p.Meta()
 		start := floor(m.Part.Start, dayMillis)
 		if n := len(days); n == 0 || days[n-1].start != start {

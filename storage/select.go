@@ -156,19 +156,26 @@ func (s *partSelection) each(
 	})
 }
 
-// selectPart selects from a part or, if it is gone, from its successor, unless that was already read.
-func (s *partSelection) selectPart(listed *part, sel series.Selector) ([]chunk.Series, error) {
-	db := s.db
-	p := listed.acquire()
-	if p == nil {
-		return nil, nil
-	}
-	defer p.release()
-	if p != listed {
-		if _, read := s.readSuccessors.LoadOrStore(p, true); read {
-			return nil, nil
+// selectPart selects from a part or, if it is gone, from those of its successors that were not read already.
+func (s *partSelection) selectPart(listed *part, sel series.Selector) (all []chunk.Series, err error) {
+	for p := range listed.current {
+		if p != listed {
+			if _, read := s.readSuccessors.LoadOrStore(p, true); read {
+				continue
+			}
 		}
+		run, err := s.selectLocked(p, sel)
+		if err != nil {
+			return nil, err
+		}
+		all = joinRuns([][]chunk.Series{all, run})
 	}
+	return all, nil
+}
+
+// selectLocked selects from a part that is read-locked.
+func (s *partSelection) selectLocked(p *part, sel series.Selector) ([]chunk.Series, error) {
+	db := s.db
 	m := p.Meta()
 	stones := reaching(s.stones, m)
 	expired, span := s.policies.hiding(p), series.Span{Mint: m.MinT, Maxt: m.MaxT}
@@ -198,9 +205,11 @@ func (s *partSelection) selectPart(listed *part, sel series.Selector) ([]chunk.S
 	return run, nil
 }
 
-// readError adds the part's name to an error, and counts and reports a corrupt part.
+// readError adds the part's name to an error, and counts and reports a corrupt part. One unreadable series does not make it corrupt,
+// since all others would be quarantined with it.
 func (db *DB) readError(what string, p *part, err error) error {
-	if errors.Is(err, block.ErrCorrupt) || errors.Is(err, chunk.ErrCorrupt) {
+	isCorrupt := errors.Is(err, block.ErrCorrupt) || errors.Is(err, chunk.ErrCorrupt)
+	if isCorrupt && !errors.Is(err, errUnreadable) {
 		db.metrics.corruptions.Inc()
 		db.damaged(p.Meta(), err)
 	}
@@ -374,12 +383,16 @@ func union(a, b []string) []string {
 	return a
 }
 
-func (p *part) read(f func(*part) ([]string, error)) ([]string, error) {
-	if p = p.acquire(); p == nil {
-		return nil, nil
+// read returns the union of what f lists for the parts that have p's samples now.
+func (p *part) read(f func(*part) ([]string, error)) (all []string, err error) {
+	for one := range p.current {
+		found, err := f(one)
+		if err != nil {
+			return nil, err
+		}
+		all = union(found, all)
 	}
-	defer p.release()
-	return f(p)
+	return all, nil
 }
 
 // Exemplars returns the stored exemplars of series that match all matchers of any of the sets.

@@ -33,18 +33,17 @@ func (db *DB) PackStarts(ctx context.Context) error {
 	done := map[*part]bool{}
 	for _, listed := range db.parts.snapshot() {
 		err := db.withRewriting(ctx, func() error {
-			p := listed.acquire()
-			if p == nil {
-				return nil
+			for _, p := range slices.Collect(listed.current) { // The maintenance lock keeps them.
+				if done[p] || !db.parts.contains(p) {
+					continue
+				}
+				packed, err := db.packPart(ctx, p)
+				if err != nil {
+					return err
+				}
+				done[packed] = true
 			}
-			p.release() // The maintenance lock keeps it.
-			if done[p] || !db.parts.contains(p) {
-				return nil
-			}
-
-			packed, err := db.packPart(ctx, p)
-			done[packed] = true
-			return err
+			return nil
 		})
 		if err != nil {
 			return fmt.Errorf("pack start timestamps: %w", err)

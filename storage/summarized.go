@@ -115,12 +115,10 @@ func (s *summarizedSelection) summarize(number int, p *part, sel series.Selector
 }
 
 // selectListed selects from a raw part that must still exist. It hides no samples.
-func selectListed(db *DB, listed *part, sel series.Selector) ([]chunk.Series, error) {
-	p := listed.acquire()
-	if p != nil {
-		defer p.release()
-	}
-	if p != listed {
+func selectListed(db *DB, p *part, sel series.Selector) ([]chunk.Series, error) {
+	p.use.RLock()
+	defer p.use.RUnlock()
+	if p.gone {
 		return nil, errPartReplaced
 	}
 	all, err := db.selectWindows(p.Part, sel)

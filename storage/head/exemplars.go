@@ -26,7 +26,8 @@ const maxExemplarRunes = 128
 const exemplarBytes = 80
 
 // exemplars keeps the newest exemplars of all series in a ring buffer, dropping the oldest by arrival. The exemplars of a
-// series are accepted only in order of (time, value, labels), so that comparing with the last one finds duplicates.
+// series are kept only in order of (time, value, labels), so that comparing with the last one finds duplicates. An older one is counted
+// and dropped without an error, as in Prometheus: a sender that retries a request can't avoid it.
 type exemplars struct {
 	room  int
 	bytes atomic.Int64 // memory of those in the ring
@@ -66,8 +67,11 @@ func (e *exemplars) add(m *metrics, t *tally, x frame.Exemplar) frame.Reason {
 	for name, value := range x.Labels.All() {
 		runes += utf8.RuneCount(name) + utf8.RuneCount(value)
 	}
-	if runes > maxExemplarRunes || e.room < 0 {
+	if runes > maxExemplarRunes {
 		return frame.BadSample
+	}
+	if e.room < 0 { // None are kept, which is no fault of their sender.
+		return 0
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -77,7 +81,8 @@ func (e *exemplars) add(m *metrics, t *tally, x frame.Exemplar) frame.Reason {
 			t.exemplarDuplicates++
 			return 0
 		case c < 0:
-			return frame.TooOld
+			t.exemplarsOutOfOrder++
+			return 0
 		}
 	}
 	x.Labels = slices.Clone(x.Labels)

@@ -1,10 +1,12 @@
 package head
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"sync"
 
 	"github.com/barograph-db/barograph/storage/chunk"
@@ -19,8 +21,8 @@ var (
 )
 
 // LoadCheckpoint loads a record. keep reports whether the samples at a timestamp are wanted; if so, all later ones must be
-// too. nil selects all. A chunk is kept whole if its last sample is wanted. record may be reused. After an error part of it
-// may be in the head.
+// too. nil selects all. A chunk is kept whole if its last sample is wanted. record may be reused. After an error the head has
+// all of the record that could be read: a bad chunk costs no other.
 func (h *Head) LoadCheckpoint(record []byte, keep func(t int64) bool) error {
 	if len(record) < recordHeader || record[0] != recordVersion {
 		return fmt.Errorf("%w: %d bytes of unknown version", errRecord, len(record))
@@ -75,10 +77,14 @@ func (l *load) release() {
 func (h *Head) loadSeries(body []byte, keep func(t int64) bool) error {
 	l := loads.Get().(*load)
 	defer l.release()
+	var errs []error
 	for len(body) > 0 {
 		e, rest, err := cutEntry(&l.chunks, body)
 		if err != nil {
-			return err
+			errs = append(errs, err)
+		}
+		if errors.Is(err, errShort) { // Nothing tells where the next entry begins.
+			break
 		}
 		l.entries = append(l.entries, e)
 		l.defs = append(l.defs, frame.SeriesDef{Ref: e.ref, Labels: e.labels})
@@ -105,13 +111,14 @@ func (h *Head) loadSeries(body []byte, keep func(t int64) bool) error {
 		p.mu.Unlock()
 		b.checkGrowth()
 		if err != nil {
-			return fmt.Errorf("%w: series %s: %w", errRecord, e.labels, err)
+			errs = append(errs, fmt.Errorf("%w: series %s: %w", errRecord, e.labels, err))
 		}
 	}
-	return nil
+	return errors.Join(errs...)
 }
 
-// cutEntry reads an entry from the front of body, and refers to its bytes.
+// cutEntry reads an entry from the front of body, and refers to its bytes. Unless the error is errShort, it returns the entry with the
+// rows that it could decode, and the rest of the body.
 func cutEntry(chunks *[]chunk.Chunk, body []byte) (e entry, rest []byte, err error) {
 	n, ok := cutUvarint(&body)
 	gen, ok2 := cutUvarint(&body)
@@ -130,32 +137,45 @@ func cutEntry(chunks *[]chunk.Chunk, body []byte) (e entry, rest []byte, err err
 	if !ok || !ok2 {
 		return e, nil, errShort
 	}
-	from := len(*chunks)
-	if *chunks, err = chunk.DecodeRow(*chunks, closedRow, nil); err != nil {
-		return e, nil, fmt.Errorf("%w: %w", errRecord, err)
-	}
-	to := len(*chunks)
-	if *chunks, err = chunk.DecodeRow(*chunks, openRow, nil); err != nil {
-		return e, nil, fmt.Errorf("%w: %w", errRecord, err)
-	}
-	e.closed = (*chunks)[from:to:to]
-	switch open := (*chunks)[to:]; len(open) {
+
+	var open []chunk.Chunk
+	var closedErr, openErr error
+	e.closed, closedErr = decodeRow(chunks, closedRow)
+	open, openErr = decodeRow(chunks, openRow)
+	switch len(open) {
 	case 0:
 	case 1:
 		e.open = open[0]
 	default:
-		return e, nil, fmt.Errorf("%w: %d open chunks", errRecord, len(open))
+		openErr = fmt.Errorf("%d open chunks", len(open))
+	}
+	if err := errors.Join(closedErr, openErr); err != nil {
+		return e, body, fmt.Errorf("%w: %w", errRecord, err)
 	}
 	return e, body, nil
 }
 
-// restore adds the chunks of an entry to a series. Chunks from other entries are kept.
-func (b *batch) restore(p *page, j uint32, e entry) error {
-	for _, c := range e.closed {
-		if err := b.restoreClosed(p, j, c); err != nil {
-			return err
-		}
+// decodeRow appends the chunks of a row to all, and returns them.
+func decodeRow(all *[]chunk.Chunk, row []byte) ([]chunk.Chunk, error) {
+	more, err := chunk.DecodeRow(*all, row, nil)
+	if err != nil {
+		return nil, err
 	}
+	own := slices.Clip(more[len(*all):])
+	*all = more
+	return own, nil
+}
+
+// restore adds the chunks of an entry to a series, as far as it can. Chunks from other entries are kept.
+func (b *batch) restore(p *page, j uint32, e entry) (err error) {
+	for _, c := range e.closed {
+		err = cmp.Or(err, b.restoreClosed(p, j, c))
+	}
+	return cmp.Or(err, b.restoreOpen(p, j, e))
+}
+
+// restoreOpen continues the open chunk of an entry. One that can't be continued is closed, so that it is kept even if it can't be read.
+func (b *batch) restoreOpen(p *page, j uint32, e entry) error {
 	if a := &p.mu.cells[j].open; a.Len() == 0 {
 		a.SetLastT(max(a.LastT(), e.lastT))
 	}
@@ -163,23 +183,13 @@ func (b *batch) restore(p *page, j uint32, e entry) error {
 	if e.open.Samples == 0 || b.keep != nil && !b.keep(e.open.MaxT) {
 		return nil
 	}
-	if _, _, busy := p.openRange(j); busy || e.open.MaxT != e.lastT || !b.oneSlot(e.open) {
+	if _, _, busy := p.openRange(j); busy || e.open.MaxT != e.lastT || !b.oneSlot(e.open) || !p.resume(j, e.open) {
 		return b.restoreClosed(p, j, e.open)
 	}
-	if e.open.Enc == chunk.XOR || e.open.Enc == chunk.Decimal {
-		if err := p.mu.cells[j].open.Resume(e.open); err != nil {
-			return err
-		}
-	} else if err := p.needBuilder(j).Resume(e.open); err != nil {
-		p.side(j).builder = nil
-		return err
-	}
+
 	p.mu.staggered.set(j, e.open.Samples > p.full(j)) // Or else such chunks would all close at the first scrape.
 	b.pushTaken(p, j)
 	p.setGate(j)
-	if _, last, ok := p.openRange(j); !ok || last != e.open.MaxT {
-		return fmt.Errorf("open chunk ends at %d, not at %d", last, e.open.MaxT)
-	}
 	f := b.slotStats(floorSlot(e.open.MinT, b.head.opts.SlotMillis))
 	f.samples += int64(e.open.Samples)
 	f.minT = min(f.minT, e.open.MinT)
@@ -189,6 +199,18 @@ func (b *batch) restore(p *page, j uint32, e entry) error {
 		b.fitLength(p, j)
 	}
 	return nil
+}
+
+// resume makes c the open chunk of a series that has none, and reports whether it could.
+func (p *page) resume(j uint32, c chunk.Chunk) bool {
+	if c.Enc == chunk.XOR || c.Enc == chunk.Decimal {
+		return p.mu.cells[j].open.Resume(c) == nil
+	}
+	if err := p.needBuilder(j).Resume(c); err != nil {
+		p.side(j).builder = nil
+		return false
+	}
+	return true
 }
 
 func (b *batch) restoreClosed(p *page, j uint32, c chunk.Chunk) error {

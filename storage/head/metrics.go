@@ -21,6 +21,7 @@ type tally struct {
 	rejected  [frame.BadSample + 1]int64
 
 	exemplars, exemplarDuplicates int64
+	exemplarsOutOfOrder           int64
 	exemplarBytes                 int64 // growth of their memory
 }
 
@@ -39,6 +40,7 @@ type metrics struct {
 	rejected                      [frame.BadSample + 1]prometheus.Counter
 	exemplars, exemplarDuplicates prometheus.Counter
 	exemplarsEvicted              prometheus.Counter
+	exemplarsOutOfOrder           prometheus.Counter
 	metadataEvicted               prometheus.Counter
 
 	spillErrors prometheus.Counter
@@ -107,6 +109,7 @@ func newMetrics(reg prometheus.Registerer, h *Head) *metrics {
 		m.rejected[reason] = rejected.WithLabelValues(name)
 	}
 	m.exemplars = counter("exemplars_appended_total", "Exemplars appended, including replay.")
+	m.exemplarsOutOfOrder = counter("exemplars_out_of_order_total", "Exemplars dropped because their series has a newer one.")
 	m.exemplarDuplicates = counter("exemplars_duplicate_total", "Exemplars dropped as duplicates.")
 	m.exemplarsEvicted = counter("exemplars_evicted_total", "Exemplars evicted for lack of room.")
 	m.metadataEvicted = counter("metadata_evicted_total", "Metadata entries evicted for lack of room.")
@@ -125,6 +128,7 @@ func (m *metrics) add(t *tally) {
 		{m.conflicts, t.conflicts},
 		{m.exemplars, t.exemplars},
 		{m.exemplarDuplicates, t.exemplarDuplicates},
+		{m.exemplarsOutOfOrder, t.exemplarsOutOfOrder},
 	} {
 		if c.n > 0 {
 			c.to.Add(float64(c.n))

@@ -216,7 +216,7 @@ func TestExemplars(t *testing.T) {
 	}
 	for range 2 {
 		require.Equal(t, []frame.Rejected{
-			{Index: 4, Reason: frame.TooOld}, {Index: 5, Reason: frame.BadSample}, {Index: 6, Reason: frame.UnknownRef},
+			{Index: 5, Reason: frame.BadSample}, {Index: 6, Reason: frame.UnknownRef},
 		}, clip(h.Append(f)))
 	}
 	find := func(mint, maxt int64, ms ...string) (out []string) {

@@ -1,6 +1,8 @@
 package node
 
 import (
+	"time"
+
 	"github.com/barograph-db/barograph/querier/api"
 	"github.com/barograph-db/barograph/storage"
 	"github.com/barograph-db/barograph/storage/wal"
@@ -57,6 +59,10 @@ func (n *Node) storageEvents() storage.Events {
 		},
 		Restored: func(cause error) {
 			l.Warn("Restored the chunks of a damaged scratch file from the write-ahead log; check the disk", "err", cause)
+		},
+		Unprocessed: func(u storage.UnprocessedInfo) {
+			l.Error("Could not process a series, and kept it as it is; other series are not affected. If its queries fail, delete it for this time",
+				"series", u.Series.String(), "from", time.UnixMilli(u.Mint).UTC(), "to", time.UnixMilli(u.Maxt).UTC(), "err", u.Err)
 		},
 		Background: func(what string, err error) {
 			l.Error("Background work of the storage failed; retrying", "what", what, "err", err)

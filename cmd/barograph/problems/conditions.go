@@ -291,6 +291,12 @@ var describers = map[string]func(l *list, n *cluster.NodeStatus, s Condition) Pr
 			Mend: "See the error in the node's log. The usual causes are a full disk and disk errors.",
 		}
 	},
+	"series-unprocessed": func(_ *list, n *cluster.NodeStatus, _ Condition) Problem {
+		return Problem{
+			Text: n.Name + " could not process the samples of a series, and has kept them as they are. Other series are not affected.",
+			Mend: "The node's log names the series and the time range. If queries of it fail, delete it for that range. Please report the error in the log.",
+		}
+	},
 	"repair-late": func(_ *list, n *cluster.NodeStatus, _ Condition) Problem {
 		return Problem{
 			Text: n.Name + " has not completed an anti-entropy repair for more than eight days.",

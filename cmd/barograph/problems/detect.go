@@ -170,6 +170,7 @@ func conditionsOf(now time.Time, c *nodeState) (conditions []cluster.HealthCondi
 	each("connections-refused", "http_connections_refused_total", recently)
 	each("deltas-omitted", "node_omitted_deltas_total", lately)
 	each("samples-displaced", "storage_downsampling_displaced_samples_total", corruptionWindow)
+	each("series-unprocessed", "storage_unprocessed_series_total", corruptionWindow)
 	each("rules-slow", "rule_group_iterations_missed_total", lately)
 	for name, bytes := range c.hintBytes {
 		if share := 100 * bytes / c.maxHintBytes; share >= outboxPercent {

@@ -259,6 +259,7 @@ var kinds = []kind{
 	{"rules-paused", Warning, 0, 0},
 	{"outbox-fills", Warning, 0, soon},
 	{"outbox-given-up", Warning, 0, 0},
+	{"series-unprocessed", Warning, 0, 0},
 	{"background-fails", Warning, 0, 0},
 	{certificateEnds, Warning, 0, 0},
 	{"repair-late", Warning, 0, 0},
