@@ -18,7 +18,7 @@ func (r *Reader) parse(body []byte, contentType string) error {
 	}
 	opts := r.rules.Parser
 	opts.FallbackContentType = fallback(&opts)
-	p, err := textparse.New(body[:len(body):len(body)], contentType, r.symbols, opts)
+	p, err := newParser(body, contentType, r.symbols, opts)
 	if p == nil {
 		return fmt.Errorf("%w: %w", ErrContentType, err)
 	}

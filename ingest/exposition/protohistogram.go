@@ -3,11 +3,11 @@ package exposition
 import (
 	"encoding/binary"
 	"math"
-	"slices"
 
 	"github.com/prometheus/prometheus/model/histogram"
 
 	"github.com/barograph-db/barograph/ingest/protobuf"
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 // readHistogram reads a Histogram message: the native part, unless native histograms are ignored, and the classic
@@ -201,7 +201,7 @@ func protoList[T any](to *[]T, f *protobuf.Field, wire int, of func(uint64) T) b
 
 // native reports whether the message has a native histogram.
 func (h *protoNative) native() bool {
-	return len(h.spans[0])+len(h.spans[1]) > 0 || h.threshold > 0 || h.zero > 0
+	return len(h.spans[0])+len(h.spans[1]) > 0 || h.threshold > 0 || h.zero > 0 || h.zeroFloat > 0
 }
 
 func (h *protoNative) float() bool {
@@ -225,22 +225,25 @@ func (h *protoNative) consistent() bool {
 	return true
 }
 
-// make returns the histogram with integer or float counts. The other result is nil.
+// make returns the histogram with integer or float counts, without empty buckets. The other result is nil.
 func (h *protoNative) make(gauge bool) (*histogram.Histogram, *histogram.FloatHistogram) {
 	hint := histogram.UnknownCounterReset
 	if gauge {
 		hint = histogram.GaugeType
 	}
+
+	var s series.Sample
 	if h.float() {
-		return nil, (&histogram.FloatHistogram{
+		s.FH = &histogram.FloatHistogram{
 			CounterResetHint: hint, Schema: h.schema, ZeroThreshold: h.threshold, ZeroCount: h.zeroFloat, Count: h.countFloat, Sum: h.sum,
-			NegativeSpans: slices.Clone(h.spans[0]), PositiveSpans: slices.Clone(h.spans[1]),
-			NegativeBuckets: slices.Clone(h.counts[0]), PositiveBuckets: slices.Clone(h.counts[1]),
-		}).Compact(0)
+			NegativeSpans: h.spans[0], PositiveSpans: h.spans[1], NegativeBuckets: h.counts[0], PositiveBuckets: h.counts[1],
+		}
+	} else {
+		s.H = &histogram.Histogram{
+			CounterResetHint: hint, Schema: h.schema, ZeroThreshold: h.threshold, ZeroCount: h.zero, Count: h.count, Sum: h.sum,
+			NegativeSpans: h.spans[0], PositiveSpans: h.spans[1], NegativeBuckets: h.deltas[0], PositiveBuckets: h.deltas[1],
+		}
 	}
-	return (&histogram.Histogram{
-		CounterResetHint: hint, Schema: h.schema, ZeroThreshold: h.threshold, ZeroCount: h.zero, Count: h.count, Sum: h.sum,
-		NegativeSpans: slices.Clone(h.spans[0]), PositiveSpans: slices.Clone(h.spans[1]),
-		NegativeBuckets: slices.Clone(h.deltas[0]), PositiveBuckets: slices.Clone(h.deltas[1]),
-	}).Compact(0), nil
+	s.Compact() // This also gives it slices of its own.
+	return s.H, s.FH
 }
