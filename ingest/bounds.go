@@ -41,12 +41,20 @@ func (b *bounds) reason(t int64) Reason {
 	return 0
 }
 
+// exemplarReason is reason for an exemplar. None is too old, since clients repeat their last one for as long as they run.
+func (b *bounds) exemplarReason(t int64) Reason {
+	if t <= b.maxt {
+		return 0
+	}
+	return b.reason(t)
+}
+
 // ageLimit names the limit by which a sample at t is too old.
-func (b *bounds) ageLimit(t int64, c Counts) string {
+func (b *bounds) ageLimit(t int64) string {
 	switch {
 	case t < b.oldest:
 		return fmt.Sprintf(" is older than the retention of %s", model.Duration(b.retention))
-	case b.window > 0 && c.Exemplars == 0:
+	case b.window > 0:
 		return fmt.Sprintf(" is outside the out-of-order window of %s", model.Duration(b.window))
 	}
 	return ""
@@ -68,7 +76,7 @@ func (b *bounds) holdRest(batch *Batch) bool {
 		}
 	}
 	for i := range batch.Exemplars {
-		if t := batch.Exemplars[i].T; t != 0 && b.reason(t) != 0 {
+		if b.exemplarReason(batch.Exemplars[i].T) != 0 {
 			return false
 		}
 	}

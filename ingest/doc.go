@@ -37,6 +37,11 @@
 // afterwards. The limits on labels apply to the result. Each list of rules has a salt too, so the cache has the outcome for a known
 // series: its reference, or the rule that drops it.
 //
+// # Native histograms
+//
+// The Writer that first receives a histogram normalizes or rejects it, before it is stored or forwarded. From then on it is passed on
+// unchanged, also to the Writer of another cluster (Batch.Stored).
+//
 // # Late samples
 //
 // Late samples are accepted, with two exceptions where Prometheus relies on its storage to reject them: the stale markers of a

@@ -26,6 +26,14 @@ type columns struct {
 	inOrder    []uint32 // runs with elements that must not be stored out of order
 }
 
+// reset empties the columns, and keeps their memory.
+func (c *columns) reset() {
+	*c = columns{
+		times: c.times[:0], values: c.values[:0], starts: c.starts[:0],
+		floats: c.floats[:0], histograms: c.histograms[:0], exemplars: c.exemplars[:0], inOrder: c.inOrder[:0],
+	}
+}
+
 // A runIndex is the index of a run; it is negated for an added sample that must not be counted.
 type runIndex int32
 
@@ -48,7 +56,7 @@ func (w *Writer) fill(b *Batch, s *scratch) {
 	f := &s.frame
 	*f = blank(f)
 	f.Metadata = s.metadata
-	s.own.inOrder = s.own.inOrder[:0]
+	s.own.reset()
 	s.own.plain = w.fillPlain(b, s)
 	if !s.own.plain {
 		w.fillFloats(b, s)
@@ -91,7 +99,6 @@ func (w *Writer) fillPlain(b *Batch, s *scratch) bool {
 // fillFloats copies the accepted float samples.
 func (w *Writer) fillFloats(b *Batch, s *scratch) {
 	o := &s.own
-	o.times, o.values, o.starts, o.floats = o.times[:0], o.values[:0], o.starts[:0], o.floats[:0]
 	refs := s.frame.Refs[:0]
 	keepStarts := len(b.Starts) > 0 && !w.opts.StartTimestampZero
 	for i := range b.Runs {
@@ -155,23 +162,16 @@ func (w *Writer) zeroAt(b *Batch, s *scratch, i int, st int64) (zero, keep bool)
 // fillHistograms adds the accepted histograms to the frame.
 func (w *Writer) fillHistograms(b *Batch, s *scratch) {
 	hs := s.frame.Histograms
-	s.own.histograms = s.own.histograms[:0]
 	for i := range b.Runs {
 		run := &b.Runs[i]
 		if s.refs[i] == 0 {
 			continue
 		}
+		s.normalizeHistograms(b, i)
 		for j := run.Histograms.From; j < run.Histograms.To; j++ {
 			h := b.Histograms[j]
 			if why := s.bounds.reason(h.T); why != 0 {
 				s.refuse(b, why, i, Counts{Histograms: 1}, h.T)
-				continue
-			}
-			if err := checkHistogram(&h); err != nil {
-				run.Refused = true
-				s.result.Rejections.Add(BadHistogram, Counts{Histograms: 1}, func() string {
-					return fmt.Sprintf("%s of %s", err, describeRun(b, i))
-				})
 				continue
 			}
 			h.Ref = s.refs[i]
@@ -195,28 +195,6 @@ func (w *Writer) fillHistograms(b *Batch, s *scratch) {
 	s.frame.Histograms = hs
 }
 
-// checkHistogram validates h, and reduces a resolution that is valid but too high to the highest supported one.
-func checkHistogram(h *frame.Histogram) error {
-	if h.H != nil {
-		if finer(h.H.Schema) {
-			if err := h.H.ReduceResolution(histogram.ExponentialSchemaMax); err != nil {
-				return err
-			}
-		}
-		return h.H.Validate()
-	}
-	if finer(h.FH.Schema) {
-		if err := h.FH.ReduceResolution(histogram.ExponentialSchemaMax); err != nil {
-			return err
-		}
-	}
-	return h.FH.Validate()
-}
-
-func finer(schema int32) bool {
-	return histogram.IsExponentialSchemaReserved(schema) && schema > histogram.ExponentialSchemaMax
-}
-
 // zeroHistogram returns an empty histogram with the same layout at the start timestamp of h.
 func zeroHistogram(h frame.Histogram) frame.Histogram {
 	z := frame.Histogram{Ref: h.Ref, T: h.ST}
@@ -234,9 +212,8 @@ func zeroHistogram(h frame.Histogram) frame.Histogram {
 	return z
 }
 
-// fillExemplars adds the accepted exemplars to the frame. Exemplars without a timestamp are always accepted.
+// fillExemplars adds the accepted exemplars to the frame.
 func fillExemplars(b *Batch, s *scratch) {
-	s.own.exemplars = s.own.exemplars[:0]
 	for i := range b.Runs {
 		run := &b.Runs[i]
 		if s.refs[i] == 0 {
@@ -244,7 +221,7 @@ func fillExemplars(b *Batch, s *scratch) {
 		}
 		for j := run.Exemplars.From; j < run.Exemplars.To; j++ {
 			e := b.Exemplars[j]
-			if why := s.bounds.reason(e.T); why != 0 && e.T != 0 {
+			if why := s.bounds.exemplarReason(e.T); why != 0 {
 				s.refuse(b, why, i, Counts{Exemplars: 1}, e.T)
 				continue
 			}
@@ -260,7 +237,7 @@ func (s *scratch) refuse(b *Batch, why Reason, run int, c Counts, t int64) {
 	s.result.Rejections.Add(why, c, func() string {
 		text := fmt.Sprintf("timestamp %s of %s", formatTime(t), describeRun(b, run))
 		if why == TooOld {
-			text += s.bounds.ageLimit(t, c)
+			text += s.bounds.ageLimit(t)
 		}
 		return text
 	})

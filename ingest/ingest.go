@@ -40,6 +40,8 @@ type Batch struct {
 
 	// Received is set if a client has sent the batch. The Writer then relabels its series.
 	Received bool
+	// Stored is set if the samples come from the storage of another cluster. The Writer then passes their histograms on unchanged.
+	Stored bool
 
 	// Rejections are those of the decoder itself.
 	Rejections Rejections

@@ -185,6 +185,7 @@ func (w *Writer) add(ctx context.Context, b *Batch, s *scratch, i int, set serie
 			m.held = append(m.held, uint32(i))
 		}
 	case remote:
+		s.normalizeHistograms(b, i)
 		if len(s.remote.Runs) == 0 { // Growing step by step would leave four times as much garbage.
 			s.remote.Runs = slices.Grow(s.remote.Runs, min(len(b.Runs)-i, maxPooledRuns))
 		}
@@ -466,12 +467,12 @@ func (s *scratch) kept(b *Batch, which []uint32) Batch {
 			}
 		}
 		for j := run.Histograms.From; j < run.Histograms.To; j++ {
-			if h := b.Histograms[j]; s.bounds.reason(h.T) == 0 && checkHistogram(&h) == nil {
+			if h := b.Histograms[j]; s.bounds.reason(h.T) == 0 {
 				rest.Histograms = append(rest.Histograms, h)
 			}
 		}
 		for j := run.Exemplars.From; j < run.Exemplars.To; j++ {
-			if e := b.Exemplars[j]; e.T == 0 || s.bounds.reason(e.T) == 0 {
+			if e := b.Exemplars[j]; s.bounds.exemplarReason(e.T) == 0 {
 				rest.Exemplars = append(rest.Exemplars, e)
 			}
 		}

@@ -36,6 +36,11 @@ type Options struct {
 	Elector Elector
 	// Forwarder writes the series that other nodes coordinate; nil if the Store takes all series.
 	Forwarder Forwarder
+	// ForwardersNormalize reports whether the histograms of forwarded batches need no check, which is so unless a node of release 0.8.0
+	// may forward new ones. Nil means that they need none.
+	ForwardersNormalize func() bool
+	// HistogramBuckets returns the maximum number of buckets of a new histogram; nil means no limit.
+	HistogramBuckets func() int
 	// Guard limits labels and new series; nil accepts all.
 	Guard Guard
 	// Quotas limits the series of users; nil means no limits.
@@ -87,6 +92,12 @@ func (o *Options) EnsureDefaults() {
 	}
 	if o.Newest == nil {
 		o.Newest = func(series.Labels) int64 { return math.MinInt64 }
+	}
+	if o.ForwardersNormalize == nil {
+		o.ForwardersNormalize = func() bool { return true }
+	}
+	if o.HistogramBuckets == nil {
+		o.HistogramBuckets = func() int { return 0 }
 	}
 	if o.Guard == nil {
 		o.Guard = admitAll{}

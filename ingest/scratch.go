@@ -10,8 +10,9 @@ type scratch struct {
 	// What applies to the whole batch.
 	scoping
 	relabels
-	bounds bounds
-	within bool // all timestamps of float samples are within the bounds
+	histograms histogramRules
+	bounds     bounds
+	within     bool // all timestamps of float samples are within the bounds
 
 	// The series of the runs.
 	refs    []series.Ref // reference of each run, 0 if it is rejected

@@ -85,6 +85,7 @@ func (w *Writer) writeRound(ctx context.Context, b *Batch, forwarded bool) (Resu
 		w.setScope(&s.scoping, scope.Of(ctx))
 	}
 	w.setRelabeling(b, s)
+	s.histograms = w.histogramRules(b, forwarded)
 	if s.salt != (Key{}) {
 		toggleSalt(b.Runs, s.salt)
 		defer toggleSalt(b.Runs, s.salt) // The caller may append the batch again.

@@ -166,6 +166,10 @@ func TestClocksThatDiffer(t *testing.T) {
 		}
 		require.Len(t, res.Rejections, 1, name)
 		require.Equal(t, c.want, res.Rejections[0].Reason, name)
+		if isOld := c.own > 0; isOld { // No exemplar is too old.
+			one.Exemplars = 0
+			require.Equal(t, ingest.Counts{Exemplars: 1}, res.Written, name)
+		}
 		require.Equal(t, one, res.Rejections[0].Counts, name)
 	}
 }

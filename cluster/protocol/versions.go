@@ -72,6 +72,8 @@ const (
 
 	NamespaceSlashes = Release080 // in the rule API; earlier releases could not remove or restore such a group
 
+	NormalizedForwarding = Release090 // Nodes validate and normalize histograms before they forward them.
+
 	// Recorded is the first version that is committed to Raft, and Inferred the last one that takes effect without that.
 	Recorded = Release050
 	Inferred = Recorded - 1

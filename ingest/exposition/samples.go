@@ -3,6 +3,7 @@ package exposition
 import (
 	"github.com/prometheus/prometheus/model/histogram"
 
+	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -37,6 +38,11 @@ type Histogram struct {
 	Time, Start int64 // 0: unknown
 	H           *histogram.Histogram
 	FH          *histogram.FloatHistogram
+}
+
+// Normalize normalizes the histogram as the write path will, and reports whether it is valid. Otherwise it adds it to rejected.
+func (h *Histogram) Normalize(maxBuckets int, rejected *ingest.Rejections) bool {
+	return ingest.NormalizeHistogram(series.Sample{H: h.H, FH: h.FH}, maxBuckets, rejected, h.Series.Labels.String)
 }
 
 // Exemplar is an exemplar of a series. If it has no timestamp, Time is that of the sample, or 0 if the sample has none

@@ -91,6 +91,9 @@ func (l *Limiter) LabelLimits() ingest.LabelLimits {
 	return ingest.LabelLimits{Labels: o.LabelsPerSeries, NameBytes: o.LabelNameBytes, ValueBytes: o.LabelValueBytes, BatchBytes: o.DecodedBytes}
 }
 
+// HistogramBuckets returns the maximum number of buckets of a new histogram.
+func (l *Limiter) HistogramBuckets() int { return l.Options().HistogramBuckets }
+
 // Reserve implements ingest.Guard. The Writer uses less memory if this fails, so a failure is not counted as a refusal.
 func (l *Limiter) Reserve(bytes int64) (release func(), err error) {
 	if err := l.take(bytes); err != nil {

@@ -144,7 +144,7 @@ func TestRejectedDataPointsAreCounted(t *testing.T) {
 	}
 	w := n.export(
 		`{"name": "h", "histogram": {"aggregationTemporality": 2, "dataPoints": [`+histogram(old)+","+histogram(now())+","+histogram(old)+`]}}`,
-		`{"name": "e", "exponentialHistogram": {"aggregationTemporality": 2, "dataPoints": [{"scale": -5, `+now()+`}, {"count": 7, `+now()+`}]}}`,
+		`{"name": "e", "exponentialHistogram": {"aggregationTemporality": 2, "dataPoints": [{"scale": -5, `+now()+`}, {"count": 7, "sum": 1, `+now()+`}]}}`,
 		`{"name": "...", "gauge": {"dataPoints": [{`+now()+`, "asInt": 1}]}}`,
 		`{"name": "u", "sum": {"dataPoints": [{`+now()+`}]}}`,
 		`{"name": "l", "gauge": {"dataPoints": [{`+now()+`, "asInt": 1, "attributes": [{"key": "---"}]}]}}`,

@@ -141,6 +141,9 @@ func (d *decoder) native(m *metric, p *point, h *histogram.Histogram, all total)
 		h.Sum, h.Count = math.Float64frombits(value.StaleNaN), value.StaleNaN
 	} else {
 		h.Sum, h.Count = all.sum, all.count
+		if !all.summed && h.Count > 0 { // It is left out if observations may be negative. Only the sum of none is known.
+			h.Sum = math.NaN()
+		}
 		if h.Count == 0 && h.Sum != 0 {
 			d.warn(sumOfNothing, m.key, func() string { return d.describeMetric(m) + " has a sum, but a count of 0" })
 		}
@@ -201,7 +204,7 @@ func (d *decoder) exponential(m *metric, from, to int) error {
 		case 4:
 			err, all.count = f.Want(protobuf.Fixed64Type), f.V
 		case 5:
-			err, all.sum = f.Want(protobuf.Fixed64Type), f.Float()
+			err, all.sum, all.summed = f.Want(protobuf.Fixed64Type), f.Float(), true
 		case 6:
 			err, scale = f.Want(protobuf.VarintType), protobuf.Zigzag32(f.V)
 		case 7:
@@ -226,11 +229,7 @@ func (d *decoder) exponential(m *metric, from, to int) error {
 	}
 	p := d.pointOf(m, h, attributes)
 
-	if zeroThreshold < 0 || math.IsNaN(zeroThreshold) || math.IsInf(zeroThreshold, 0) {
-		d.refuseHistogram(m, ingest.BadHistogram, "a zero threshold of %g", zeroThreshold)
-		return nil
-	}
-	if zeroThreshold > 0 && d.keepsZeroThresholds {
+	if zeroThreshold != 0 && d.keepsZeroThresholds {
 		n.ZeroThreshold = zeroThreshold
 	}
 

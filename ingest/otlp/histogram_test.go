@@ -30,9 +30,9 @@ func TestZeroThreshold(t *testing.T) {
 		{name: "delta", threshold: "0.25", temporality: delta, want: ownBucket},
 		{name: "none", threshold: "0", temporality: cumulative, want: defaultBucket},
 		{name: "during an upgrade", threshold: "0.25", temporality: cumulative, upgrading: true, want: defaultBucket},
-		{name: "negative", threshold: "-1", temporality: cumulative},
+		{name: "negative", threshold: "-1", temporality: cumulative, want: "{count:10, sum:4, [-0,0]:8, (1,2]:2}"},
 		{name: "not a number", threshold: `"NaN"`, temporality: cumulative},
-		{name: "infinite", threshold: `"Infinity"`, temporality: cumulative},
+		{name: "infinite", threshold: `"Infinity"`, temporality: cumulative, want: "{count:10, sum:4, [-Inf,+Inf]:8, (1,2]:2}"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			n := newNode(t, limit.Options{})
@@ -61,5 +61,23 @@ func TestZeroThresholdInProtobuf(t *testing.T) {
 
 	n := newNode(t, limit.Options{})
 	n.post(string(nested(1, nested(2, metric))), "Content-Type", "application/x-protobuf")
-	require.Equal(t, []string{`{__name__="wait"} {count:8, sum:0, [-0.25,0.25]:8}`}, n.text())
+	require.Equal(t, []string{`{__name__="wait"} {count:8, sum:NaN, [-0.25,0.25]:8}`}, n.text())
+}
+
+// A sum is left out if observations may be negative. It is then unknown, unless there are none.
+func TestMissingSum(t *testing.T) {
+	for name, c := range map[string]struct{ metric, want string }{
+		"exponential":     {`"exponentialHistogram": {"dataPoints": [{%s, "count": 2, "positive": {"bucketCounts": [2]}}]`, "{count:2, sum:NaN, (1,2]:2}"},
+		"a sum of zero":   {`"exponentialHistogram": {"dataPoints": [{%s, "count": 2, "sum": 0, "positive": {"bucketCounts": [2]}}]`, "{count:2, sum:0, (1,2]:2}"},
+		"no observations": {`"exponentialHistogram": {"dataPoints": [{%s}]`, "{count:0, sum:0}"},
+		"custom buckets":  {`"histogram": {"dataPoints": [{%s, "count": 2, "bucketCounts": [0, 2], "explicitBounds": [1]}]`, "{count:2, sum:NaN, (1,+Inf]:2}"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := newNode(t, limit.Options{})
+			n.handler.Set(Settings{ConvertHistogramsToNHCB: true})
+			w := n.export(`{"name": "drift", ` + fmt.Sprintf(c.metric, now()) + `, "aggregationTemporality": 2}}`)
+			require.Equal(t, "{}", w.Body.String())
+			require.Equal(t, []string{`{__name__="drift", job="shop"} ` + c.want}, n.text())
+		})
+	}
 }

@@ -69,6 +69,7 @@ func (g *Gateway) receive(q *intake.Request, r *http.Request, key groups.Group, 
 	req.push, req.freeBody, req.series = p, q.Free, cmp.Or(p.Samples(), len(p.Body.Data)/bytesPerSeries)
 	g.submit(key, req)
 	req.result.Rejections.Merge(p.Rejected)
+	req.result.Rejections.Merge(p.InvalidHistograms)
 	if req.err != nil && ingest.AsError(req.err).Reason == ingest.PushGroupTooLarge {
 		g.metrics.refused[tooManySeries].Inc()
 	}
@@ -93,7 +94,10 @@ func (g *Gateway) scan(q *intake.Request, r *http.Request, key groups.Group, p *
 	}
 	p.Body = check.Body{
 		Data: data, Protobuf: isProtobuf(r), Group: key, Names: settings.names(),
-		Limits: check.Limits{MaxSeries: settings.MaxSeries, MaxLabels: labelLimits.Labels, Relabeled: view.Relabels(), Take: q.Take},
+		Limits: check.Limits{
+			MaxSeries: settings.MaxSeries, MaxLabels: labelLimits.Labels, MaxBuckets: g.opts.Intake.Limits().HistogramBuckets(),
+			Relabeled: view.Relabels(), Take: q.Take,
+		},
 	}
 	return p.Scan(g.groupOpts.Hasher, view)
 }

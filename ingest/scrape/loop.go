@@ -1,6 +1,7 @@
 package scrape
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -117,7 +118,7 @@ func (s *Scraper) gather(ctx context.Context, v visit, reader *exposition.Reader
 		o.samples, _ = reader.Read(nil, "") // This ends all its series.
 	} else {
 		v.overLimits.update(o.samples, s.opts.LabelLimits())
-		st.LastError = v.overLimits.message
+		st.LastError = cmp.Or(v.overLimits.message, describeInvalidHistograms(o.samples, s.opts.HistogramBuckets()))
 		s.dropOutOfOrder(v, o.samples)
 		exposed = v.reporter.findExposed(o.samples, v.at.UnixMilli())
 	}

@@ -50,6 +50,8 @@ type Options struct {
 	// LabelLimits returns the limits by which the Appender rejects series, so that targets can show their losses; nil means
 	// that there are none.
 	LabelLimits func() ingest.LabelLimits
+	// HistogramBuckets likewise returns the maximum number of buckets of a native histogram; nil means no limit.
+	HistogramBuckets func() int
 	// MemoryBytes is the memory of the node, of which scrapes may use a part (see the package comment); default 16 GiB.
 	MemoryBytes int64
 	// BacklogBytes limits the memory of samples that can't be stored at the moment; default 64 MiB. Beyond it the oldest are
@@ -77,6 +79,9 @@ func (o *Options) EnsureDefaults() {
 	}
 	if o.Changed == nil {
 		o.Changed = func() {}
+	}
+	if o.HistogramBuckets == nil {
+		o.HistogramBuckets = func() int { return 0 }
 	}
 	if o.LabelLimits == nil {
 		o.LabelLimits = func() ingest.LabelLimits { return ingest.LabelLimits{} }

@@ -419,3 +419,24 @@ func certificate(t *testing.T) string {
 	require.NoError(t, err)
 	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
 }
+
+func TestInvalidHistogramsAreShown(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		var maxBuckets atomic.Int64
+		maxBuckets.Store(1)
+		w := newWorld(t, withKeys("convert_classic_histograms_to_nhcb: true"), func(o *Options) {
+			o.HistogramBuckets = func() int { return int(maxBuckets.Load()) }
+		})
+		w.target("a:1", exposes(func() string {
+			return "# TYPE wait histogram\n" + `wait_bucket{le="1"} 1` + "\n" + `wait_bucket{le="+Inf"} 2` + "\nwait_count 2\n"
+		}))
+		time.Sleep(10 * time.Second)
+		require.Equal(t, Up, w.Active()[0].Health)
+		require.Regexp(t, `^dropped 1 native histograms.*histogram-too-large.* the limit is 1 .*"wait"`, w.Active()[0].LastError)
+
+		maxBuckets.Store(2)
+		time.Sleep(10 * time.Second)
+		require.Empty(t, w.Active()[0].LastError)
+		w.stop()
+	})
+}

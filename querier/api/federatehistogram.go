@@ -8,13 +8,18 @@ import (
 
 // nativeHistogram converts a histogram to protobuf.
 func nativeHistogram(h *histogram.FloatHistogram) *dto.Histogram {
+	// Only an empty span tells a native histogram without buckets from a classic one, unless its zero bucket has a width.
+	positive := h.PositiveSpans
+	if len(positive)+len(h.NegativeSpans) == 0 && h.ZeroThreshold == 0 {
+		positive = []histogram.Span{{}}
+	}
 	return &dto.Histogram{
 		SampleCountFloat: proto.Float64(h.Count),
 		SampleSum:        proto.Float64(h.Sum),
 		Schema:           proto.Int32(h.Schema),
 		ZeroThreshold:    proto.Float64(h.ZeroThreshold),
 		ZeroCountFloat:   proto.Float64(h.ZeroCount),
-		PositiveSpan:     bucketSpans(h.PositiveSpans),
+		PositiveSpan:     bucketSpans(positive),
 		PositiveCount:    h.PositiveBuckets,
 		NegativeSpan:     bucketSpans(h.NegativeSpans),
 		NegativeCount:    h.NegativeBuckets,

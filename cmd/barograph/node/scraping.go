@@ -21,6 +21,7 @@ func (s *stack) scrapeOptions() scrape.Options {
 		OpenMetrics2:      s.cfg.Feature("openmetrics2"),
 		Zstd:              s.cfg.Feature("zstd-scrape"),
 		LabelLimits:       s.limits.LabelLimits,
+		HistogramBuckets:  s.limits.HistogramBuckets,
 		MemoryBytes:       int64(s.memory),
 		Discovery:         s.discovery,
 		Logger:            s.logger,

@@ -38,6 +38,7 @@ func (s *stack) openWritePath(*scope) error {
 		StartTimestampZero: s.cfg.Feature("created-timestamp-zero-ingestion"),
 		CacheEntries:       s.memory.CachedSeries(),
 		Guard:              s.limits,
+		HistogramBuckets:   s.limits.HistogramBuckets,
 		Newest:             s.db.Newest,
 		LabelRoom:          memory.LabelRoom,
 		Memory:             memory,
@@ -46,6 +47,9 @@ func (s *stack) openWritePath(*scope) error {
 	}
 	if s.duties.Mirrors {
 		opts.MaxFuture += maxRegionClockSkew
+	}
+	if s.duties.Ingests { // All that the nodes of a standby forward has been stored already.
+		opts.ForwardersNormalize = s.gate(protocol.NormalizedForwarding)
 	}
 	var store ingest.Store = unbatched{s.db, gather.New(s.storeOf(s.db), gather.Options{Delayed: s.admission.Observe})}
 	if m := s.member; m != nil {

@@ -10,6 +10,8 @@ import (
 type Limits struct {
 	MaxSeries int
 	MaxLabels int // of a line; 0: no limit
+	// MaxBuckets limits a native histogram; 0: no limit.
+	MaxBuckets int
 	// Relabeled says that series may be dropped before they are stored.
 	Relabeled bool
 	// Take accounts for memory until the request ends.

@@ -22,6 +22,8 @@ type Push struct {
 
 	// Rejected are the lines that were removed from the body.
 	Rejected ingest.Rejections
+	// InvalidHistograms are those that Read has left out, so that the group neither keeps nor repeats them.
+	InvalidHistograms ingest.Rejections
 	// Outcome must be set before Commit.
 	Outcome Outcome
 	// NeedsList is set by Commit if the push may not be acknowledged before the list is saved.

@@ -46,6 +46,20 @@ func (g *Group) newReader(names model.ValidationScheme) *reader {
 	return r
 }
 
+// readPush returns the samples in the body of a push, without invalid histograms.
+func (r *reader) readPush(p *Push, body []byte) (*exposition.Samples, error) {
+	samples, err := r.Read(body, p.Body.ContentType())
+	if err != nil {
+		return samples, err
+	}
+
+	p.InvalidHistograms = nil
+	samples.Histograms = slices.DeleteFunc(samples.Histograms, func(h exposition.Histogram) bool {
+		return !h.Normalize(p.Body.Limits.MaxBuckets, &p.InvalidHistograms)
+	})
+	return samples, nil
+}
+
 // Read finds the shape and the values of a scanned push. Its error is a check.Contradiction if the failure is to be recorded
 // (Refuse), an *ingest.Error for a limit, and otherwise says why the body is invalid. It may be called again after Load.
 func (g *Group) Read(p *Push) (err error) {
@@ -99,7 +113,7 @@ func (g *Group) parse(p *Push) (*shape, error) {
 	if g.reader == nil {
 		g.reader = g.newReader(p.Body.Names)
 	}
-	samples, err := g.reader.Read(p.Body.Data, p.Body.ContentType())
+	samples, err := g.reader.readPush(p, p.Body.Data)
 	if g.reader.violation != nil {
 		return nil, g.reader.violation
 	}
@@ -123,7 +137,7 @@ func (g *Group) parse(p *Push) (*shape, error) {
 	}
 	if found.Body != nil {
 		p.pattern = 0
-		samples, err = g.reader.Read(found.Body, p.Body.ContentType())
+		samples, err = g.reader.readPush(p, found.Body)
 	}
 	if err = cmp.Or(g.reader.violation, err); err != nil {
 		return nil, err

@@ -39,3 +39,18 @@ func (o *overLimits) update(s *exposition.Samples, limits ingest.LabelLimits) {
 		o.message = fmt.Sprintf("dropped %d series whose labels exceed barograph.limits, and stored the others; the first: %v", len(over), first)
 	}
 }
+
+// describeInvalidHistograms is the same for the native histograms that the Writer will reject. It returns "" if there are none.
+func describeInvalidHistograms(s *exposition.Samples, maxBuckets int) string {
+	var rejected ingest.Rejections
+	invalid := 0
+	for i := range s.Histograms {
+		if !s.Histograms[i].Normalize(maxBuckets, &rejected) {
+			invalid++
+		}
+	}
+	if invalid == 0 {
+		return ""
+	}
+	return fmt.Sprintf("dropped %d native histograms, and stored the other samples; the first: %s: %s", invalid, rejected[0].Reason, rejected[0].First)
+}
