@@ -8,7 +8,8 @@ import (
 )
 
 // checkTree returns an error if a parsed query would cost too much: because of too many steps in its subqueries, or
-// because of a regular expression in a function's argument. It returns the number of steps of all subqueries.
+// because of a regular expression in a function's argument. It also rejects durations that round to nothing. It returns the
+// number of steps of all subqueries.
 func (e *Engine) checkTree(stmt parser.Statement) (steps int64, err error) {
 	s, ok := stmt.(*parser.EvalStmt)
 	if !ok {
@@ -23,6 +24,12 @@ func (e *Engine) checkTree(stmt parser.Statement) (steps int64, err error) {
 	err = c.visit(s.Expr, grid)
 	return int64(c.steps), err
 }
+
+// Timestamps are in milliseconds, so promql would take these durations for zero.
+var (
+	errShortRange = badData("a range must be at least 1ms")
+	errShortStep  = badData("the step of a subquery must be at least 1ms")
+)
 
 // grid has the times at which an expression is evaluated: a number of steps and their time span.
 type grid struct {
@@ -43,6 +50,10 @@ func (c *treeCheck) visit(node parser.Node, g grid) error {
 	switch n := node.(type) {
 	case *parser.StepInvariantExpr:
 		g = grid{steps: 1}
+	case *parser.MatrixSelector:
+		if n.Range < time.Millisecond {
+			return errShortRange
+		}
 	case *parser.SubqueryExpr:
 		inner, err := c.subquery(n, g)
 		if err != nil {
@@ -64,6 +75,14 @@ func (c *treeCheck) visit(node parser.Node, g grid) error {
 
 // subquery returns the grid of the expression in a subquery.
 func (c *treeCheck) subquery(n *parser.SubqueryExpr, g grid) (grid, error) {
+	hasStep := n.Step != 0 || n.StepExpr != nil
+	switch {
+	case n.Range < time.Millisecond:
+		return g, errShortRange
+	case hasStep && n.Step < time.Millisecond:
+		return g, errShortStep
+	}
+
 	o := &c.engine.opts
 	step := n.Step
 	if step <= 0 {

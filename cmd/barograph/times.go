@@ -69,7 +69,7 @@ func asDate(s string) (time.Time, bool) {
 func parseStep(s string) (time.Duration, error) {
 	var step time.Duration
 	if f, err := strconv.ParseFloat(s, 64); err == nil && math.Abs(f) < math.MaxInt64/float64(time.Second) {
-		step = time.Duration(f * float64(time.Second))
+		step = time.Duration(math.Round(f * float64(time.Second)))
 	} else if d, err := model.ParseDuration(s); err == nil {
 		step = time.Duration(d)
 	} else if d, err := time.ParseDuration(s); err == nil {

@@ -39,6 +39,7 @@ func TestParseTime(t *testing.T) {
 func TestParseStep(t *testing.T) {
 	for text, want := range map[string]time.Duration{
 		"15": 15 * time.Second, "0.5": 500 * time.Millisecond, "15s": 15 * time.Second, "1d": 24 * time.Hour, "1.5m": 90 * time.Second, "1h30m": 90 * time.Minute,
+		"1.001": 1001 * time.Millisecond,
 	} {
 		got, err := parseStep(text)
 		require.NoError(t, err, text)

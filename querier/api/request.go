@@ -175,7 +175,7 @@ func parseTime(s string) (time.Time, error) {
 // parseDuration reads seconds, with decimals, or Prometheus' form of a duration.
 func parseDuration(s string) (time.Duration, error) {
 	if secs, err := strconv.ParseFloat(s, 64); err == nil {
-		ns := secs * float64(time.Second)
+		ns := math.Round(secs * float64(time.Second)) // The float that is nearest to 1.001 is a little less.
 		// 1<<63 is the smallest float that overflows. NaN fails the comparison too.
 		if !(ns >= -(1<<63) && ns < 1<<63) {
 			return 0, fmt.Errorf("cannot parse %q to a valid duration. It overflows int64", s)
