@@ -77,7 +77,11 @@ type Account struct {
 
 // account opens the account of a request.
 func (e *Engine) account(ctx context.Context) *Account {
-	return &Account{pool: e.memory, consumer: e.metrics.consumers.of(ctx), execution: e.executionOf(ctx), max: e.opts.MaxQueryBytes}
+	a := &Account{pool: e.memory, consumer: e.metrics.consumers.of(ctx), execution: e.executionOf(ctx), max: e.opts.MaxQueryBytes}
+	if a.execution != nil {
+		a.execution.addAccount(a)
+	}
+	return a
 }
 
 // Take takes n bytes. If that exceeds a limit it takes none, and returns an error with what is being read. A nil

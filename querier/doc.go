@@ -63,6 +63,15 @@
 // a query or one of its slices, and in package wire for a partial result. So only complete results are merged, joined or cached. A query
 // that has outlasted the slot for small queries then starts again (execution.go).
 //
+// No loop may run for long without checking the context. promql does not check it between the steps of a range function, so these
+// functions do that themselves (interruptible.go).
+//
+// # Panics
+//
+// A panic fails only its query (package storage/panics). Each goroutine of a query recovers, and so does a function whose caller must
+// still close a selection or wait for a goroutine. The execution then closes all its accounts. The error is final: no other replica is
+// asked, no region is left out, and Passes is false.
+//
 // # Users
 //
 // The user of a request is in its context (package scope). A scope's matchers are added where series are read, and never to
@@ -85,7 +94,7 @@
 // # Files
 //
 //	The engine      engine, options, errors, metrics, deprecated; apart (an engine with its own queues)
-//	A query         query, execution, finished, limited, cost; lists (parsing); active (the file that survives a crash)
+//	A query         query, execution, finished, limited, cost, interruptible; lists (parsing); active (the file that survives a crash)
 //	Its text        scan, nesting, regex, tree
 //	Queues          gate, gates, lane, queue, flights
 //	Memory          budget, consumers, waitlist, weigh, watch

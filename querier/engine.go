@@ -96,7 +96,7 @@ func New(store leaf.Store, opts Options) (*Engine, error) {
 	}
 	e.memory = &pool{max: opts.MaxBytes, reserve: reserveOf(&opts), metrics: e.metrics, waitlist: newWaitlist(&opts)}
 	e.watch = newWatch(opts.MaxMemory, e.metrics)
-	e.running, e.helpers = newRunning(), &eval.Helpers{}
+	e.running, e.helpers = newRunning(opts.Logger), &eval.Helpers{}
 	e.expensive, e.blocks = new(expensiveLog), new(atomic.Pointer[[]Block])
 	e.gate = newGates(&opts, e.metrics, opts.MaxQueued).withSmallSlots(1)
 	e.lookups = newGates(&opts, e.metrics, opts.MaxQueued)

@@ -11,6 +11,7 @@ import (
 	"github.com/barograph-db/barograph/querier/fanout"
 	"github.com/barograph-db/barograph/querier/leaf"
 	"github.com/barograph-db/barograph/storage/coverage"
+	"github.com/barograph-db/barograph/storage/panics"
 )
 
 // Kind says who caused an error, and what a client may do about it. The HTTP API has one table from kinds to statuses.
@@ -106,6 +107,8 @@ func KindOf(err error) Kind {
 		remote   *leaf.Failure
 	)
 	switch {
+	case errors.Is(err, panics.Err):
+		return Internal
 	case errors.As(err, &own):
 		return own.Kind
 	case errors.As(err, &missing):
@@ -133,7 +136,9 @@ func KindOf(err error) Kind {
 // memory ran short.
 func Passes(err error) bool {
 	switch KindOf(err) {
-	case Internal, Timeout, TooMany, Unavailable:
+	case Internal:
+		return !errors.Is(err, panics.Err)
+	case Timeout, TooMany, Unavailable:
 		return true
 	case Execution: // Only the text of another node's error is known.
 		return strings.Contains(err.Error(), limitMemory.id())

@@ -10,6 +10,7 @@ import (
 
 	"github.com/barograph-db/barograph/querier/leaf/wire"
 	"github.com/barograph-db/barograph/storage/coverage"
+	"github.com/barograph-db/barograph/storage/panics"
 )
 
 // execution is one call of Instant or Range, with all its attempts. The accounts that are opened with its context belong to it.
@@ -26,6 +27,11 @@ type execution struct {
 
 	// counted is set once Options.OnRead has been called.
 	counted atomic.Bool
+
+	mu struct {
+		sync.Mutex
+		accounts []*Account // all that were opened, also the closed ones
+	}
 
 	// These fields belong to the goroutine that runs the query.
 	attempts  int
@@ -44,6 +50,21 @@ func (e *Engine) executionOf(ctx context.Context) *execution {
 	return nil
 }
 
+func (x *execution) addAccount(a *Account) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.mu.accounts = append(x.mu.accounts, a)
+}
+
+// closeAccounts releases the memory that a panic has left behind.
+func (x *execution) closeAccounts() {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for _, a := range x.mu.accounts {
+		a.Close()
+	}
+}
+
 // attempt evaluates a query from the start. After an error, it holds neither memory nor a slot.
 type attempt func(context.Context) (*Result, error)
 
@@ -55,6 +76,7 @@ func (e *Engine) execute(ctx context.Context, kind queryKind, about *subject, op
 	listed := e.running.enter(context.WithValue(ctx, executionKey{}, x), &x.job)
 	defer func() {
 		if !x.job.sending.Load() {
+			x.closeAccounts()
 			e.running.leave(&x.job)
 		}
 	}()
@@ -113,7 +135,9 @@ func (e *Engine) runAttempts(ctx context.Context, x *execution, opts QueryOption
 	}
 }
 
-func (e *Engine) runAttempt(ctx context.Context, x *execution, opts QueryOptions, try attempt) (*Result, error) {
+func (e *Engine) runAttempt(ctx context.Context, x *execution, opts QueryOptions, try attempt) (_ *Result, err error) {
+	defer panics.Recover(ctx, &err)
+
 	x.attempts++
 	x.interrupt = nil
 	if !x.isLarge && !x.job.asker.Rule {

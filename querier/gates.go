@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"github.com/barograph-db/barograph/querier/leaf"
+	"github.com/barograph-db/barograph/storage/panics"
 )
 
 // maxRuleSlots limits each gate for rules, and thus the file of active queries.
@@ -73,7 +74,7 @@ func (e *Engine) Turn(ctx context.Context) (_ context.Context, done func(), err 
 	if err := e.checkLookup(ctx); err != nil {
 		return nil, nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, e.opts.Timeout)
+	ctx, cancel := context.WithTimeout(panics.LogTo(ctx, e.opts.Logger, "path", askerOf(ctx).Path), e.opts.Timeout)
 	_, leave, err := e.lookups.enter(ctx, nil)
 	if err != nil {
 		cancel()

@@ -152,15 +152,11 @@ func (in *interrupter) requireEffects() {
 
 // interruptInEveryWay runs a query undisturbed, and then once with each interruption.
 func (in *interrupter) interruptInEveryWay(expr string, shape queryShape) {
-	in.divide(shape)
-	q := shapedQuery{interrupter: in, expr: expr, shape: shape}
-	want, err := q.run(in.t.Context(), querier.QueryOptions{NoCache: true})
-	require.NoError(in.t, err, expr)
-	defer want.Close()
-	q.want = want
+	q := in.newShapedQuery(expr, shape)
+	defer q.want.Close()
 
 	in.counts.queries++
-	if want.Total == 0 {
+	if q.want.Total == 0 {
 		in.counts.empty++
 	}
 
@@ -192,6 +188,16 @@ type shapedQuery struct {
 	expr  string
 	shape queryShape
 	want  *querier.Result
+}
+
+// newShapedQuery prepares the nodes for a query, and gets its full answer, which the caller must close.
+func (in *interrupter) newShapedQuery(expr string, shape queryShape) *shapedQuery {
+	in.divide(shape)
+	q := &shapedQuery{interrupter: in, expr: expr, shape: shape}
+	var err error
+	q.want, err = q.run(in.t.Context(), querier.QueryOptions{NoCache: true})
+	require.NoError(in.t, err, expr)
+	return q
 }
 
 const interruptedGraphSpan, interruptedGraphStep = 48 * time.Hour, 2 * time.Hour

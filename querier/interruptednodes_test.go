@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"slices"
 	"strconv"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -62,6 +63,7 @@ type wiredStore struct {
 	wire atomic.Pointer[tripwire]
 	// bytesPerHour is what it estimates for any selection, which decides on batches.
 	bytesPerHour int64
+	openSets     atomic.Int64
 }
 
 func (s *wiredStore) Select(ctx context.Context, sel series.Selector) (chunk.SeriesSet, error) {
@@ -80,7 +82,8 @@ func (s *wiredStore) Select(ctx context.Context, sel series.Selector) (chunk.Ser
 	if err != nil {
 		return nil, err
 	}
-	return wiredSet{SeriesSet: set, wire: wire}, nil
+	s.openSets.Add(1)
+	return wiredSet{SeriesSet: set, wire: wire, closed: sync.OnceFunc(func() { s.openSets.Add(-1) })}, nil
 }
 
 func (s *wiredStore) EstimateBytes(_ context.Context, sel series.Selector) (int64, error) {
@@ -89,7 +92,13 @@ func (s *wiredStore) EstimateBytes(_ context.Context, sel series.Selector) (int6
 
 type wiredSet struct {
 	chunk.SeriesSet
-	wire *tripwire
+	wire   *tripwire
+	closed func()
+}
+
+func (s wiredSet) Close() error {
+	s.closed()
+	return s.SeriesSet.Close()
 }
 
 func (s wiredSet) Next() bool {

@@ -2,6 +2,7 @@ package querier
 
 import (
 	"context"
+	"log/slog"
 	"sync"
 
 	"github.com/prometheus/client_golang/prometheus/testutil"
@@ -11,6 +12,15 @@ import (
 
 // BeforeCheck sets eval.Helpers.BeforeCheck.
 func (e *Engine) BeforeCheck(f func()) { e.helpers.BeforeCheck = f }
+
+// LogPanicsTo replaces the logger of running queries. None may be running.
+func (e *Engine) LogPanicsTo(logger *slog.Logger) { e.running.logger = logger }
+
+// BusySlots counts the slots of queries, of requests of other nodes, and of concurrent operands and helpers.
+func (e *Engine) BusySlots() int {
+	const workers = 1000
+	return e.gate.running() + e.served.running() + e.merges.running() + int(e.forks.Load()) + workers - 1 - e.helpers.Idle(workers)
+}
 
 // ClearCache empties the cache of results. No query may be running.
 func (e *Engine) ClearCache() { e.results = cache.New(e.opts.CacheBytes, nil) }

@@ -12,6 +12,7 @@ import (
 	"github.com/barograph-db/barograph/querier/leaf"
 	"github.com/barograph-db/barograph/querier/plan"
 	"github.com/barograph-db/barograph/storage/changes"
+	"github.com/barograph-db/barograph/storage/panics"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -95,6 +96,8 @@ type moment struct {
 }
 
 func (e *Engine) moment(ctx context.Context, n plan.Node, since changes.Stamp) (m moment) {
+	defer panics.Recover(ctx, &m.err)
+
 	node, err := e.reach(n)
 	if err != nil {
 		return moment{err: err}

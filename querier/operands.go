@@ -3,8 +3,6 @@ package querier
 import (
 	"context"
 	"errors"
-	"fmt"
-	"runtime/debug"
 	"slices"
 	"sync"
 	"time"
@@ -14,6 +12,7 @@ import (
 	"github.com/barograph-db/barograph/querier/merge"
 	"github.com/barograph-db/barograph/querier/plan"
 	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/panics"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -55,6 +54,9 @@ func exceedsQueryBytes(err error) bool {
 // evaluate evaluates a node. In the end, only its result counts towards the account or, if promql must evaluate it, its
 // selection or the results of its operands.
 func (v *vectorizer) evaluate(ctx context.Context, x *eval.Expr, p eval.Params) (res *eval.Result, err error) {
+	// It may have a goroutine of its own, or its caller may have to wait for one.
+	defer panics.Recover(ctx, &err)
+
 	if p.Grid.Steps == 0 { // A subquery may have none.
 		return &eval.Result{Grid: p.Grid}, nil
 	}
@@ -106,7 +108,8 @@ func (v *vectorizer) tryWays(ctx context.Context, x *eval.Expr, p eval.Params, w
 	first := e.decide(ctx, x, p, v.source.fetch)
 	if first.by == explain.Nodes {
 		res, err := v.push(ctx, x, p, first)
-		if first.unspread != nil && err != nil && !errors.Is(err, eval.ErrFallback) && ctx.Err() == nil {
+		worthRetrying := err != nil && !errors.Is(err, eval.ErrFallback) && !errors.Is(err, panics.Err) && ctx.Err() == nil
+		if first.unspread != nil && worthRetrying {
 			// The other replicas may have lower limits, and their results need room here.
 			work.give(0)
 			res, err = v.push(ctx, x, p, *first.unspread)
@@ -193,11 +196,6 @@ func (v *vectorizer) evaluateOperands(ctx context.Context, operands []*eval.Expr
 		var fork sync.WaitGroup
 		fork.Go(func() {
 			defer v.source.engine.forks.Add(-1)
-			defer func() { // As in promql, a bug in the evaluation must not crash the node.
-				if p := recover(); p != nil {
-					errs[1] = fmt.Errorf("evaluate an operand: unexpected: %v\n%s", p, debug.Stack())
-				}
-			}()
 			results[1], errs[1] = v.evaluate(forkCtx, operands[1], p)
 		})
 		results[0], errs[0] = v.evaluate(ctx, operands[0], p)

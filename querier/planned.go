@@ -8,6 +8,7 @@ import (
 
 	"github.com/barograph-db/barograph/querier/eval"
 	"github.com/barograph-db/barograph/querier/explain"
+	"github.com/barograph-db/barograph/storage/panics"
 	"github.com/barograph-db/barograph/storage/scope"
 )
 
@@ -27,7 +28,14 @@ func (e *Engine) plan(ctx context.Context, opts QueryOptions, build builder) (*R
 		}
 		p := planner{engine: e, fetch: opts.NoPushDown, plan: explain.NewPlan(q.text, e.view().Self, stmt)}
 		p.plan.NoPushDown, p.plan.Narrowed = opts.NoPushDown, explain.NarrowingsOf(q.narrowed)
-		p.add(ctx, q.columns.parts(), unwrap(stmt.Expr))
+		err := panics.Do(ctx, func() error {
+			p.add(ctx, q.columns.parts(), unwrap(stmt.Expr))
+			return nil
+		})
+		if err != nil {
+			q.Close()
+			return nil, err
+		}
 		if res.Plan = p.plan; scope.Of(ctx) != nil {
 			res.Plan.HideNodes()
 		}

@@ -81,7 +81,7 @@ func (d *pushdown) compute(ctx context.Context, sel series.Selector, w way) (_ *
 		read += p.Read
 		bytes += p.Bytes
 	}
-	res, err := d.expr.Finish(d.params, parts...)
+	res, err := d.expr.Finish(ctx, d.params, parts...)
 	if err != nil {
 		return nil, err
 	}

@@ -3,6 +3,7 @@ package querier
 import (
 	"context"
 	"errors"
+	"runtime"
 	"time"
 
 	"github.com/prometheus/prometheus/promql"
@@ -13,6 +14,7 @@ import (
 	"github.com/barograph-db/barograph/querier/fanout"
 	"github.com/barograph-db/barograph/querier/leaf"
 	"github.com/barograph-db/barograph/querier/narrow"
+	"github.com/barograph-db/barograph/storage/panics"
 	"github.com/barograph-db/barograph/storage/scope"
 )
 
@@ -141,7 +143,7 @@ func (q *query) evaluate(ctx context.Context) *promql.Result {
 
 	s, ok := q.Statement().(*parser.EvalStmt)
 	if !ok || q.source == nil {
-		return q.Query.Exec(ctx)
+		return q.execPromQL(ctx)
 	}
 	grid, _ := gridOf(s)
 	if err := q.source.account.Take(weigh(s.Expr, grid.Steps, q.source.selectors), "the labels that it creates"); err != nil {
@@ -150,9 +152,22 @@ func (q *query) evaluate(ctx context.Context) *promql.Result {
 	noteReadings(s, q.engine.subqueryStep(), q.source.selectors)
 
 	hides := deltas.Follow(s.Expr, q.engine.opts.has(featureDelayedNames))
-	res := q.Query.Exec(ctx)
+	res := q.execPromQL(ctx)
 	if hides || q.source.selectors.readDeltas() {
 		deltas.Reveal(res)
+	}
+	return res
+}
+
+// execPromQL evaluates the expression with promql.
+func (q *query) execPromQL(ctx context.Context) *promql.Result {
+	if s, ok := q.Statement().(*parser.EvalStmt); ok {
+		makeInterruptible(ctx, s.Expr)
+	}
+
+	res := q.Query.Exec(ctx)
+	if _, panicked := errors.AsType[runtime.Error](res.Err); panicked {
+		res.Err = panics.Err // promql has logged the stack.
 	}
 	return res
 }
@@ -196,7 +211,7 @@ func (e *Engine) explain(err error) error {
 		return err
 	case errors.As(err, &samples):
 		return e.metrics.limited(Execution, limitSamples, int64(e.opts.MaxSamples), "%s", err)
-	case errors.As(err, &storage):
+	case errors.As(err, &storage), errors.Is(err, panics.Err):
 		return &Error{Kind: Internal, Err: err}
 	}
 	// If nodes failed during the query, it is not the query's fault.

@@ -17,6 +17,7 @@ import (
 	"github.com/barograph-db/barograph/querier/plan"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/excerpt"
+	"github.com/barograph-db/barograph/storage/panics"
 	"github.com/barograph-db/barograph/storage/scope"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -93,7 +94,7 @@ func (q *querier) Select(ctx context.Context, sorted bool, hints *promstorage.Se
 			return q.account.Take(w.of(len(s.Labels), steps, steps, pointBytes), "an intermediate result")
 		})
 	}
-	lazy := &lazySet{}
+	lazy := &lazySet{ctx: ctx}
 	lazy.open = func() promstorage.SeriesSet {
 		set, opts, err := q.read(ctx, sorted, hints, ms)
 		if err != nil {
@@ -267,16 +268,25 @@ func selectorText(ms []*labels.Matcher) string {
 // lazySet opens a set when its first series is needed. So a query reads one selector after the other, and none that its
 // evaluation does not use.
 type lazySet struct {
+	ctx   context.Context
 	open  func() promstorage.SeriesSet
 	set   promstorage.SeriesSet
 	notes annotations.Annotations // about downsampled data and deltas
 }
 
-func (s *lazySet) Next() bool {
-	if s.set == nil {
-		s.set = s.open()
+func (s *lazySet) Next() (ok bool) {
+	// promql would take most panics for errors of the query, and show them to the client.
+	err := panics.Do(s.ctx, func() error {
+		if s.set == nil {
+			s.set = s.open()
+		}
+		ok = s.set.Next()
+		return nil
+	})
+	if err != nil {
+		s.set = promstorage.ErrSeriesSet(err)
 	}
-	return s.set.Next()
+	return ok
 }
 
 func (s *lazySet) At() promstorage.Series { return s.set.At() }

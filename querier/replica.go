@@ -11,6 +11,7 @@ import (
 	"github.com/barograph-db/barograph/querier/plan"
 	"github.com/barograph-db/barograph/storage/changes"
 	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/panics"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -100,10 +101,13 @@ func (r replica) selectSources(ctx context.Context, by leaf.Planned, sel series.
 			continue
 		}
 		all.Go(func() {
-			node, err := r.engine.reach(plan.Node{ID: s.Node})
-			if err == nil {
-				sets[i], err = node.Select(leaf.At(ctx, leaf.Planned{Epoch: by.Epoch, Gaps: s.Gaps}), sel)
-			}
+			err := panics.Do(ctx, func() error {
+				node, err := r.engine.reach(plan.Node{ID: s.Node})
+				if err == nil {
+					sets[i], err = node.Select(leaf.At(ctx, leaf.Planned{Epoch: by.Epoch, Gaps: s.Gaps}), sel)
+				}
+				return err
+			})
 			if err != nil {
 				cancel(fmt.Errorf("read replica %s: %w", s.Node, err))
 			}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -18,6 +19,7 @@ import (
 	"github.com/barograph-db/barograph/querier/eval"
 	"github.com/barograph-db/barograph/querier/leaf"
 	"github.com/barograph-db/barograph/storage/excerpt"
+	"github.com/barograph-db/barograph/storage/panics"
 	"github.com/barograph-db/barograph/storage/scope"
 )
 
@@ -96,8 +98,9 @@ func shownQuery(text string) string { return excerpt.Head(text, shownText, cutMa
 
 // running has all running and waiting queries. The gates and the waitlist limit their number.
 type running struct {
-	first uint64 // makes IDs different after a restart, and on other nodes
-	mu    struct {
+	first  uint64 // makes IDs different after a restart, and on other nodes
+	logger *slog.Logger
+	mu     struct {
 		sync.Mutex
 		count uint64
 		all   []*job
@@ -133,12 +136,12 @@ type subject struct {
 	step       time.Duration
 }
 
-func newRunning() *running { return &running{first: rand.Uint64()} }
+func newRunning(logger *slog.Logger) *running { return &running{first: rand.Uint64(), logger: logger} }
 
 // enter adds a job until leave is called. End cancels the returned context.
 func (r *running) enter(ctx context.Context, j *job) context.Context {
 	j.asker, j.user = askerOf(ctx), scope.UserOf(ctx)
-	ctx, j.stop = context.WithCancelCause(ctx)
+	ctx, j.stop = context.WithCancelCause(panics.LogTo(ctx, r.logger, "query", j))
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.mu.count++
@@ -175,6 +178,9 @@ func computedFor(ms []*labels.Matcher, g eval.Grid) *subject {
 }
 
 func (j *job) id() string { return fmt.Sprintf("%016x", j.number) }
+
+// LogValue returns the expression, or the selector that another node reads.
+func (j *job) LogValue() slog.Value { return slog.StringValue(j.show().Query) }
 
 func (j *job) show() Running {
 	shown := Running{ID: j.id(), Asker: j.asker, User: UserName(j.user), Began: j.began, Waiting: !j.turn.Load()}

@@ -14,6 +14,7 @@ import (
 	"github.com/barograph-db/barograph/querier/leaf"
 	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/frame"
+	"github.com/barograph-db/barograph/storage/panics"
 	"github.com/barograph-db/barograph/storage/scope"
 )
 
@@ -106,6 +107,9 @@ func Conceal(ctx context.Context, err error) error {
 		return err
 	}
 	kind := KindOf(err)
+	if errors.Is(err, panics.Err) {
+		return &Error{Kind: kind, Err: panics.Err}
+	}
 	if limit, ok := errors.AsType[*LimitError](err); ok {
 		return &Error{Kind: kind, Err: limit}
 	}

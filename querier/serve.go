@@ -13,6 +13,7 @@ import (
 	"github.com/barograph-db/barograph/querier/leaf"
 	"github.com/barograph-db/barograph/querier/leaf/wire"
 	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/panics"
 )
 
 // Server returns the server for other nodes. It reads this node's own store, with the limits of this node. Its requests
@@ -109,6 +110,8 @@ func (e *Engine) computer(j *job) func(context.Context, []*labels.Matcher, *eval
 // Failure converts an error for other nodes.
 func (s serving) Failure(err error) leaf.Failure {
 	switch {
+	case errors.Is(err, panics.Err):
+		return leaf.Failure{Kind: uint8(Internal), Text: err.Error()}
 	case errors.Is(err, eval.ErrFallback):
 		return leaf.Failure{Kind: uint8(Execution), Fallback: true, Text: err.Error()}
 	case errors.Is(err, eval.ErrTooManySamples):

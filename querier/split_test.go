@@ -128,8 +128,8 @@ func (s *splitDifferential) compareParts(x *eval.Expr, g eval.Grid, where string
 		last.Set, err = partial.Decode(last.Set.Append(nil), params.Take)
 		require.NoError(s.t, err, where)
 	}
-	merged, err := x.Finish(params, inMemory...)
-	got, gotErr := x.Finish(params, sent...)
+	merged, err := x.Finish(s.t.Context(), params, inMemory...)
+	got, gotErr := x.Finish(s.t.Context(), params, sent...)
 	require.Equal(s.t, err, gotErr, where)
 	if errors.Is(err, eval.ErrFallback) {
 		count.refused++

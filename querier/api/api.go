@@ -11,6 +11,7 @@ import (
 
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/storage/coverage"
+	"github.com/barograph-db/barograph/storage/panics"
 )
 
 // API answers Prometheus' HTTP API. Its handlers are reached through Routes or Register.
@@ -41,7 +42,7 @@ func (a *API) edge(name string, flags flag, next http.Handler) http.Handler {
 	inFlight := a.metrics.inFlight.WithLabelValues(name)
 	return http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
 		start := time.Now()
-		ctx, account := a.opts.Engine.Account(r.Context())
+		ctx, account := a.opts.Engine.Account(panics.LogTo(r.Context(), a.opts.Logger, "path", r.URL.Path))
 		defer account.Close()
 		w := &recorder{ResponseWriter: rw, account: account, stalls: a.metrics.stalled}
 		account.OnAbort(w.abort)
@@ -74,7 +75,7 @@ func (a *API) recovered(w *recorder, r *http.Request, p any) (cut bool) {
 		a.metrics.panics.Inc()
 		a.opts.Logger.Error("handler panicked", "path", r.URL.Path, "panic", p, "stack", string(debug.Stack()))
 		if w.status == 0 {
-			a.respondError(w, r, errors.New("unexpected error, see the log of the node"))
+			a.respondError(w, r, panics.Err)
 			return false
 		}
 	}

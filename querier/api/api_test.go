@@ -103,7 +103,7 @@ func TestPanic(t *testing.T) {
 	})
 	resp := s.get(t, "/api/v1/status/config")
 	require.Equal(t, 500, resp.StatusCode)
-	require.Equal(t, `{"status":"error","errorType":"internal","error":"unexpected error, see the log of the node"}`, resp.body)
+	require.Equal(t, `{"status":"error","errorType":"internal","error":"unexpected error, see the log of the node (err-barograph-panic)"}`, resp.body)
 	require.NoError(t, testutil.GatherAndCompare(s.reg, strings.NewReader(`
 # HELP barograph_http_panics_total Panics in HTTP handlers, answered with status 500.
 # TYPE barograph_http_panics_total counter

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/barograph-db/barograph/querier"
+	"github.com/barograph-db/barograph/storage/panics"
 )
 
 // federate responds with the last sample of each selected series in an exposition format, for another Prometheus to
@@ -58,7 +59,7 @@ func (a *API) federateTo(w http.ResponseWriter, r *http.Request) error {
 		protobuf: format.FormatType() != expfmt.TypeTextPlain,
 		external: federatedLabels(a.opts.ExternalLabels()),
 	}
-	if err := f.write(last); err != nil {
+	if err := panics.Do(r.Context(), func() error { return f.write(last) }); err != nil {
 		return a.cutOff(b, err)
 	}
 	if b.close() != nil {
@@ -122,6 +123,8 @@ func (a *API) lastSamples(ctx context.Context, sets [][]*labels.Matcher) (last p
 			_ = q.Close()
 		}
 	}()
+	defer panics.Recover(ctx, &err)
+
 	set := selectUnion(ctx, q, &promstorage.SelectHints{Start: mint, End: maxt}, sets)
 	var it chunkenc.Iterator
 	for set.Next() {

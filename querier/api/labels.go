@@ -10,12 +10,14 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	promstorage "github.com/prometheus/prometheus/storage"
 	"github.com/prometheus/prometheus/util/annotations"
+
+	"github.com/barograph-db/barograph/storage/panics"
 )
 
 // checkEvery is after how many series the context is checked.
 const checkEvery = 128
 
-func (a *API) series(r request) (response, error) {
+func (a *API) series(r request) (ans response, err error) {
 	if len(r.form["match[]"]) == 0 {
 		return response{}, fail(badData, errors.New("no match[] parameter provided"))
 	}
@@ -36,10 +38,12 @@ func (a *API) series(r request) (response, error) {
 	if err != nil {
 		return response{}, err
 	}
+	ans.done = func() { _ = q.Close() }
+	defer panics.Recover(r.Context(), &err) // The caller must still close the querier.
+
 	// "series" is not a function: it asks for labels without samples.
 	hints := &promstorage.SelectHints{Start: mint, End: maxt, Func: "series", Limit: oneMore(limit)}
 	set := selectUnion(r.Context(), q, hints, sets)
-	ans := response{done: func() { _ = q.Close() }}
 	found, cut, err := collectSeries(r.Context(), set, limit)
 	if err != nil {
 		return ans, err

@@ -11,6 +11,8 @@ import (
 	"github.com/prometheus/prometheus/prompb"
 	"github.com/prometheus/prometheus/tsdb/chunkenc"
 	"github.com/prometheus/prometheus/tsdb/chunks"
+
+	"github.com/barograph-db/barograph/storage/panics"
 )
 
 // frameWriter writes the frames of a streamed remote-read answer:
@@ -75,7 +77,9 @@ func (a *API) streamChunks(ctx context.Context, w http.ResponseWriter, queries [
 	return nil
 }
 
-func (a *API) queryChunks(ctx context.Context, f *frameWriter, index int64, query *prompb.Query, external labels.Labels) error {
+func (a *API) queryChunks(ctx context.Context, f *frameWriter, index int64, query *prompb.Query, external labels.Labels) (err error) {
+	defer panics.Recover(ctx, &err) // The caller must break off the stream.
+
 	ms, err := a.readMatchers(ctx, query.Matchers, external)
 	if err != nil {
 		return err

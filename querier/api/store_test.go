@@ -23,6 +23,8 @@ type memory struct {
 	metadata  []frame.Metadata
 	// err is returned by selections if it is set.
 	err error
+	// onSelect is called by each selection of series; it may be nil.
+	onSelect func()
 }
 
 // add stores samples of one series.
@@ -64,6 +66,9 @@ func (m *memory) matching(mint, maxt int64, ms []*labels.Matcher) []chunk.Series
 }
 
 func (m *memory) Select(_ context.Context, sel series.Selector) (chunk.SeriesSet, error) {
+	if m.onSelect != nil {
+		m.onSelect()
+	}
 	return &memorySet{list: m.matching(sel.Mint, sel.Maxt, sel.Matchers)}, m.err
 }
 

@@ -61,6 +61,9 @@ func (x *extrapolation) each(out []float64, from, to int) {
 			if int(m) > last {
 				break
 			}
+			if x.givesUp(1) {
+				return
+			}
 			diff += x.values[m-1]
 		}
 		if diff == 0 { // Many counters stand still, and the factor takes six divisions if timestamps are irregular.

@@ -90,7 +90,7 @@ func (e *scanCursor) evalDeltas(s *input) (values partial.Values, err error) {
 		}
 	}
 	if s.mixed && d.mixed == nil {
-		d.mixed = newMixed(d.scan, e.params.Grid, e.params.Lookback, e.want)
+		d.mixed = newMixed(d)
 		d.mixed.call = deltas.Call(name)
 	}
 	values, err = d.evalSamples(&own)

@@ -31,7 +31,8 @@
 //
 // A value is a float or a native histogram. Mappings, joins with floats, set operations, sums and the functions of histograms take both.
 //
-// A run whose context has ended always fails (run.work). An operator therefore need not report that it has stopped early.
+// A run whose context has ended always fails (run.work). An operator therefore need not report that it has stopped early. The context
+// is checked before each series, and within a series by the functions whose time depends on the length of their windows (work.givesUp).
 //
 // # Computing on several nodes
 //

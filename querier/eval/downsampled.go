@@ -183,6 +183,9 @@ func (e *scanCursor) evalDownsampled(s *input) (partial.Values, error) {
 		return partial.Values{}, err
 	}
 	seen := f.eval(x, w, e.floats, nil)
+	if w.stopped != nil {
+		return partial.Values{}, w.stopped
+	}
 	if e.steps != nil {
 		e.steps.within(s.span).see(x, w, e.floats)
 	}
@@ -313,6 +316,9 @@ func (f *downsampled) eval(x *scan, w *work, out []float64, summary *chunk.Windo
 		}
 		if first == last && summary == nil {
 			continue
+		}
+		if w.givesUp(last - first + int(w.hi[i]-w.lo[i])) {
+			break
 		}
 		seen += int64(last - first)
 		if hi := int(w.hi[i]); x.function.sees == seesLastTwo && hi-int(w.lo[i]) >= 2 && w.at(hi-2) > f.windows[last-1].LastT {

@@ -139,6 +139,9 @@ func (f *function) ofMarkedRanges(w *work, out []float64) {
 				resets = resets[1:]
 			}
 			for j := 0; j < len(resets) && resets[j] < end; j++ {
+				if w.givesUp(1) {
+					return
+				}
 				lost += values[resets[j]-1]
 			}
 			result += lost + fall(last, right)

@@ -3,11 +3,10 @@ package eval
 import (
 	"cmp"
 	"context"
-	"fmt"
-	"runtime/debug"
 	"sync"
 	"sync/atomic"
 
+	"github.com/barograph-db/barograph/storage/panics"
 	"github.com/barograph-db/barograph/storage/tasks"
 )
 
@@ -54,8 +53,8 @@ func (h *Helpers) Idle(workers int) int {
 	return max(0, workers-1-int(h.busy.Load()))
 }
 
-// Run calls do for the tasks 0 to n-1, and returns the first error, which cancels the other calls. It takes helpers while fewer than
-// limit are busy, and returns each after one task. do may call Run. kind names the tasks in profiles.
+// Run calls do for the tasks 0 to n-1, and returns the first error, which cancels the other calls. A panic counts as an error. It takes
+// helpers while fewer than limit are busy, and returns each after one task. do may call Run. kind names the tasks in profiles.
 func (h *Helpers) Run(ctx context.Context, kind string, n, limit int, do func(ctx context.Context, task int) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -65,7 +64,7 @@ func (h *Helpers) Run(ctx context.Context, kind string, n, limit int, do func(ct
 	)
 	one := func(i, lane int) {
 		tasks.Do(ctx, kind, lane, func(ctx context.Context) {
-			if err := runTask(ctx, i, do); err != nil {
+			if err := panics.Do(ctx, func() error { return do(ctx, i) }); err != nil {
 				first.CompareAndSwap(nil, &err)
 				cancel()
 			}
@@ -115,14 +114,4 @@ func (p *helperPool) Count(items, minItems int) int {
 
 func (p *helperPool) Run(kind string, n int, do func(int) error) error {
 	return p.helpers.Run(p.ctx, kind, n, p.cores-1, func(_ context.Context, task int) error { return do(task) })
-}
-
-// runTask turns a panic into an error. As in promql, a bug in the evaluation must not crash the node.
-func runTask(ctx context.Context, i int, do func(context.Context, int) error) (err error) {
-	defer func() {
-		if p := recover(); p != nil {
-			err = fmt.Errorf("evaluate over columns: unexpected: %v\n%s", p, debug.Stack())
-		}
-	}()
-	return do(ctx, i)
 }

@@ -47,6 +47,7 @@ func (x *scan) takesHistograms(r *run) bool {
 // mixed evaluates the series with histograms that histogramRates can't, such as those that also have floats. It reads them sample by
 // sample, and calls the engine's functions, whose results are exact in all cases.
 type mixed struct {
+	work     *work // only for givesUp
 	scan     *scan
 	grid     Grid
 	lookback int64
@@ -83,9 +84,10 @@ func (t *tally) addWindow(samples, reads int64) {
 
 func sizeOf(h *histogram.FloatHistogram) int64 { return int64((h.Size() + 8) / 16) }
 
-func newMixed(x *scan, g Grid, lookback int64, w want) *mixed {
+func newMixed(e *scanCursor) *mixed {
+	x, g, lookback := e.scan, e.params.Grid, e.params.Lookback
 	m := &mixed{
-		scan: x, grid: g, lookback: lookback, want: w,
+		work: e.work, scan: x, grid: g, lookback: lookback, want: e.want,
 		memo: promstorage.NewMemoizedEmptyIterator(lookback), builder: labels.NewScratchBuilder(8),
 		out: make([]*histogram.FloatHistogram, g.Steps),
 	}
@@ -118,7 +120,7 @@ func (m *mixed) eval(s *input, chunks []chunk.Chunk, out []float64, take func(in
 		m.current(s, it, out)
 		err = it.Err()
 	} else if err = m.read(it, take); err == nil {
-		m.apply(s, out)
+		err = m.apply(s, out)
 	}
 	for i, h := range m.out {
 		points := int64(0)
@@ -224,7 +226,7 @@ func (m *mixed) next() *histogram.FloatHistogram {
 }
 
 // apply calls the function on each window.
-func (m *mixed) apply(s *input, out []float64) {
+func (m *mixed) apply(s *input, out []float64) error {
 	matrix := promql.Matrix{{Metric: s.labels.Labels(&m.builder)}}
 	floats, histograms := m.floats, m.histograms
 	seen := m.want.mint - 1
@@ -250,7 +252,9 @@ func (m *mixed) apply(s *input, out []float64) {
 			continue
 		}
 		matrix[0].Floats, matrix[0].Histograms = floats[:nextF:nextF], histograms[:nextH:nextH]
-		m.count(i, matrix[0], seen)
+		if samples := m.count(i, matrix[0], seen); m.work.givesUp(int(samples)) {
+			return m.work.stopped
+		}
 		seen = end
 		vector, annos := m.call(nil, matrix, m.args, &m.helper)
 		m.annos.Merge(annos)
@@ -261,10 +265,11 @@ func (m *mixed) apply(s *input, out []float64) {
 			out[i] = vector[0].F
 		}
 	}
+	return nil
 }
 
-// count adds the window of a step to the statistics. seen is the end of the window before.
-func (m *mixed) count(step int, window promql.Series, seen int64) {
+// count adds the window of a step to the statistics, and returns its samples. seen is the end of the window before.
+func (m *mixed) count(step int, window promql.Series, seen int64) int64 {
 	samples, reads := int64(len(window.Floats)), int64(0)
 	for _, p := range window.Floats {
 		if p.T > seen {
@@ -280,4 +285,5 @@ func (m *mixed) count(step int, window promql.Series, seen int64) {
 	}
 	m.addWindow(samples, reads)
 	m.steps.addStep(step, samples, reads)
+	return samples
 }

@@ -56,7 +56,7 @@ func (g Grid) Validate() error {
 
 // Finish merges one or more parts and returns the result. The series of each part must come after those of the one
 // before. It returns ErrFallback if the parts don't determine the result. They may not be used afterwards.
-func (x *Expr) Finish(params Params, parts ...*Part) (*Result, error) {
+func (x *Expr) Finish(ctx context.Context, params Params, parts ...*Part) (*Result, error) {
 	all, ok := sumStatistics(parts)
 	switch {
 	case !ok || params.PerStep && len(all.Steps.Samples) != params.Grid.Steps:
@@ -64,7 +64,14 @@ func (x *Expr) Finish(params Params, parts ...*Part) (*Result, error) {
 	case all.Points > int64(params.MaxSamples) && !x.skipsConsumed(&params):
 		return nil, ErrTooManySamples
 	}
-	set, err := mergeSets(params.take, parts)
+
+	interrupted := params.Helpers.checker(ctx)
+	set, err := mergeSets(func(bytes int64) error {
+		if err := interrupted(); err != nil || bytes == 0 {
+			return err
+		}
+		return params.take(bytes)
+	}, parts)
 	if err != nil {
 		return nil, err
 	}
@@ -74,7 +81,7 @@ func (x *Expr) Finish(params Params, parts ...*Part) (*Result, error) {
 
 	res := newResult(params.Grid, &all)
 	forgetPlaces(res.Annotations)
-	if err := x.finishGroups(set, &params, res); err != nil {
+	if err := x.finishGroups(set, &params, res, interrupted); err != nil {
 		return nil, err
 	}
 	if res.count > int64(params.MaxSamples) {
@@ -90,7 +97,7 @@ func (x *Expr) Finish(params Params, parts ...*Part) (*Result, error) {
 }
 
 // finishGroups adds the series and annotations of all groups to a result.
-func (x *Expr) finishGroups(set *partial.Set, p *Params, res *Result) (err error) {
+func (x *Expr) finishGroups(set *partial.Set, p *Params, res *Result, interrupted func() error) (err error) {
 	x.annotateParams(set.Params, &res.Annotations)
 	res.Series = make([]Series, 0, len(set.Groups))
 
@@ -104,7 +111,10 @@ func (x *Expr) finishGroups(set *partial.Set, p *Params, res *Result) (err error
 		if anyTied {
 			group.Column.AcceptTies()
 		}
-		results, notes, ok := group.Column.FinishTrimmed()
+		results, notes, ok := group.Column.FinishTrimmed(interrupted)
+		if err := interrupted(); err != nil {
+			return err
+		}
 		if !ok {
 			return ErrFallback
 		}

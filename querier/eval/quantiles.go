@@ -18,18 +18,23 @@ func quantileOverTime(numbers []float64) kernel {
 	}
 }
 
-// slide calls do with the sorted values of each window. Empty windows are Absent in out, and so are slow ones after an interruption.
+// slide calls do with the sorted values of each window. Empty windows are Absent in out.
 func (w *work) slide(do func(step int, sorted []float64), out []float64) {
-	const slowWindow = 100 // samples
 	sorted := w.sorted[:0]
 	var from, to int32 // the window in sorted
 	for i, hi := range w.hi {
 		lo := w.lo[i]
-		if hi <= lo || hi-lo >= slowWindow && w.interrupted() != nil {
+		if hi <= lo {
 			out[i] = partial.Absent
 			continue
 		}
-		if moved := int64(hi-to) + int64(lo-from); lo >= to || moved > int64(hi-lo)/4 {
+		if w.givesUp(int(hi - lo)) {
+			break
+		}
+
+		// Each sample that enters or leaves shifts a part of the window, so with many of them sorting is faster.
+		const maxMoved = 1000
+		if moved := int64(hi-to) + int64(lo-from); lo >= to || moved > min(int64(hi-lo)/4, maxMoved) {
 			sorted = append(sorted[:0], w.values[lo:hi]...)
 			slices.Sort(sorted)
 		} else {

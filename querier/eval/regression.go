@@ -43,6 +43,9 @@ func (w *work) fit(out []float64, zero func(i int) int64, result func(slope, at 
 			}
 			continue
 		}
+		if w.givesUp(len(values)) {
+			return
+		}
 		if even := i >= w.even.from && i < w.even.to; !even || !again { // within the stretch, all windows have the same abscissas
 			w.abscissas = xs.of(w.abscissas, w.times[lo:hi], zero(i))
 			again = even

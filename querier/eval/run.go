@@ -10,6 +10,7 @@ import (
 
 	"github.com/barograph-db/barograph/querier/partial"
 	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/panics"
 	"github.com/barograph-db/barograph/storage/tasks"
 )
 
@@ -89,13 +90,15 @@ type run struct {
 	overlap atomic.Int64 // in nanoseconds, see Part
 }
 
-func (r *run) evaluate(ctx context.Context) (*Result, error) {
+func (r *run) evaluate(ctx context.Context) (_ *Result, err error) {
+	defer panics.Recover(ctx, &err) // The caller must still close its set.
+
 	if r.expr.op != 0 {
 		part, err := r.part(ctx)
 		if err != nil {
 			return nil, err
 		}
-		return r.expr.Finish(r.params, part)
+		return r.expr.Finish(ctx, r.params, part)
 	}
 
 	if err := r.open(ctx); err != nil {
@@ -207,7 +210,7 @@ func (r *run) evaluatePieces(ctx context.Context) error {
 		return err
 	}
 	if len(r.pieces) == 1 {
-		return runTask(ctx, 0, one)
+		return one(ctx, 0)
 	}
 	begin := time.Now()
 	err := cmp.Or(r.params.Helpers, &Helpers{}).Run(ctx, "piece", len(r.pieces), cmp.Or(r.params.Cores, r.params.Workers)-1, func(ctx context.Context, i int) error {

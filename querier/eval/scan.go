@@ -269,7 +269,7 @@ func (e *scanCursor) stepsOf(s *input) Statistics {
 
 func (e *scanCursor) evalMixed(s *input) (partial.Values, error) {
 	if e.mixed == nil {
-		e.mixed = newMixed(e.scan, e.params.Grid, e.params.Lookback, e.want)
+		e.mixed = newMixed(e)
 	}
 	chunks, thinned := s.chunks, slices.ContainsFunc(s.chunks, chunk.Chunk.Downsampled)
 	if f := e.scan.function; thinned && (f.current || f.thinned) {

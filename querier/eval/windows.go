@@ -55,8 +55,12 @@ func (w *work) present(out []float64) {
 func windowed(least int, f func(vs []float64) float64) kernel {
 	return func(w *work, out []float64) {
 		for i, hi := range w.hi {
+			seen := w.values[w.lo[i]:hi]
+			if w.givesUp(len(seen)) {
+				return
+			}
 			out[i] = partial.Absent
-			if seen := w.values[w.lo[i]:hi]; len(seen) >= least {
+			if len(seen) >= least {
 				out[i] = f(seen)
 			}
 		}

@@ -50,21 +50,27 @@ func (r *run) piece(ctx context.Context, order []int32) (*piece, error) {
 	for _, m := range r.expr.mappings {
 		w.numbers = append(w.numbers, m.numbers(r))
 	}
-	w.cursor = r.newCursor()
-	defer w.cursor.close(w.result)
 
-	cancelled := r.params.Helpers.checker(ctx) // It also reports that another worker has failed.
+	// Closing is not deferred, since it returns memory to pools, which a panic may have left half changed.
+	w.cursor = r.newCursor()
+	err := w.processAll(ctx, order)
+	w.cursor.close(w.result)
+	return w.result, err
+}
+
+func (w *worker) processAll(ctx context.Context, order []int32) error {
+	cancelled := w.params.Helpers.checker(ctx) // It also reports that another worker has failed.
 	for i, number := range order {
 		if err := cancelled(); err != nil {
-			return nil, err
+			return err
 		}
-		if s := &r.list[number]; !s.duplicate {
+		if s := &w.list[number]; !s.duplicate {
 			if err := w.process(s, len(order)-i); err != nil {
-				return nil, err
+				return err
 			}
 		}
 	}
-	return w.result, nil
+	return nil
 }
 
 // room returns memory for the values of the next series. If the result keeps them, it allocates for several of the

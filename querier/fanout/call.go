@@ -14,6 +14,7 @@ import (
 	"github.com/barograph-db/barograph/querier/leaf"
 	"github.com/barograph-db/barograph/querier/plan"
 	"github.com/barograph-db/barograph/storage/coverage"
+	"github.com/barograph-db/barograph/storage/panics"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -88,13 +89,20 @@ func (a *fanoutCall[T]) all(ctx context.Context) ([]Outcome[T], error) {
 
 func (a *fanoutCall[T]) discard(t *try[T], values []T) {
 	for _, v := range values {
-		a.drop(v)
+		// This may run after the query has ended, so a panic can only be logged.
+		_ = panics.Do(t.ctx, func() error {
+			a.drop(v)
+			return nil
+		})
 	}
 	t.end()
 }
 
 // part asks for a part until it has a response, or no node is left to ask.
-func (a *fanoutCall[T]) part(ctx context.Context, part plan.Part) Outcome[T] {
+func (a *fanoutCall[T]) part(ctx context.Context, part plan.Part) (outcome Outcome[T]) {
+	outcome.Part = part
+	defer panics.Recover(ctx, &outcome.Err)
+
 	if len(part.Sources) > 0 {
 		return a.delegated(ctx, part)
 	}
@@ -390,7 +398,8 @@ func (t *try[T]) hold(bytes int64) error {
 func (t *try[T]) final(err error) bool {
 	var failure *leaf.Failure
 	var marked *finalError
-	if t.ctx.Err() != nil || errors.As(err, &failure) && !failure.Elsewhere || errors.As(err, &marked) {
+	sameElsewhere := errors.As(err, &failure) && !failure.Elsewhere || errors.As(err, &marked) || errors.Is(err, panics.Err)
+	if t.ctx.Err() != nil || sameElsewhere {
 		return true
 	}
 	t.mu.Lock()
@@ -481,6 +490,8 @@ func (a *fanoutCall[T]) one(t *try[T], part plan.Part) (value T, err error) {
 	}
 	ask := t.attempt.Ask(part)
 	defer func() { ask.Answered(err) }()
+	defer panics.Recover(t.ctx, &err)
+
 	node, err := a.fanout.opts.Reach(part.Node)
 	if err != nil {
 		return value, err

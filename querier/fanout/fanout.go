@@ -18,6 +18,7 @@ import (
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/frame"
+	"github.com/barograph-db/barograph/storage/panics"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -170,7 +171,7 @@ func compareExemplars(a, b frame.Exemplar) int {
 }
 
 // Metadata asks all nodes of the view for the metadata of metric families. Nodes that don't answer are left out, unless
-// none does.
+// none does, or one has panicked.
 func (f *Fanout) Metadata(ctx context.Context, v plan.View) ([]frame.Metadata, error) {
 	// Metadata has neither shards nor times, so no other cause applies, and no reader relies on having all of it.
 	isolation := f.Known(series.Always()).Filter(func(m coverage.Missing) bool { return m.Cause == coverage.Isolated })
@@ -184,6 +185,8 @@ func (f *Fanout) Metadata(ctx context.Context, v plan.View) ([]frame.Metadata, e
 		wait.Go(func() {
 			slots <- struct{}{}
 			defer func() { <-slots }()
+			defer panics.Recover(ctx, &errs[i])
+
 			var node leaf.Node
 			if node, errs[i] = f.opts.Reach(n); errs[i] == nil {
 				found[i], errs[i] = node.Metadata(ctx)
@@ -191,8 +194,8 @@ func (f *Fanout) Metadata(ctx context.Context, v plan.View) ([]frame.Metadata, e
 		})
 	}
 	wait.Wait()
-	if !slices.Contains(errs, nil) {
-		return nil, errors.Join(errs...)
+	if err := errors.Join(errs...); !slices.Contains(errs, nil) || errors.Is(err, panics.Err) {
+		return nil, err
 	}
 	if len(nodes) == 1 {
 		return found[0], nil
@@ -208,7 +211,9 @@ func (f *Fanout) Metadata(ctx context.Context, v plan.View) ([]frame.Metadata, e
 type request[T any] func(context.Context, leaf.Node, series.Selector) (T, error)
 
 // alone asks the only node.
-func alone[T any](ctx context.Context, f *Fanout, p *plan.Plan, sel series.Selector, do request[T]) ([]T, error) {
+func alone[T any](ctx context.Context, f *Fanout, p *plan.Plan, sel series.Selector, do request[T]) (_ []T, err error) {
+	defer panics.Recover(ctx, &err)
+
 	if len(p.Parts) == 0 {
 		return nil, nil
 	}

@@ -2,8 +2,10 @@ package leaf
 
 import (
 	"errors"
+	"strings"
 
 	"github.com/barograph-db/barograph/querier/eval"
+	"github.com/barograph-db/barograph/storage/panics"
 )
 
 // ErrUnchanging is returned by a store that does not track changes.
@@ -38,5 +40,11 @@ type Lack struct {
 // Error returns the node's text.
 func (f *Failure) Error() string { return f.Text }
 
-// Is reports whether the failure is an eval.ErrFallback.
-func (f *Failure) Is(target error) bool { return f.Fallback && target == eval.ErrFallback }
+// Is reports whether the failure is an eval.ErrFallback or a panics.Err.
+func (f *Failure) Is(target error) bool {
+	if target == panics.Err {
+		const internal = 0 // Errors of other kinds may quote the query.
+		return f.Kind == internal && strings.Contains(f.Text, panics.ID)
+	}
+	return f.Fallback && target == eval.ErrFallback
+}

@@ -364,7 +364,7 @@ func (c *Column) mergeSums(other *Column) bool {
 
 // Finish is FinishTrimmed with results that span all steps.
 func (c *Column) Finish() ([]Result, Notes, bool) {
-	results, notes, ok := c.FinishTrimmed()
+	results, notes, ok := c.FinishTrimmed(func() error { return nil })
 	for i := range results {
 		results[i].Pad(c.Steps)
 	}
@@ -372,8 +372,8 @@ func (c *Column) Finish() ([]Result, Notes, bool) {
 }
 
 // FinishTrimmed returns the results, each with its own span, and their notes. It returns false if the column can't tell
-// them. The column may not be used afterwards.
-func (c *Column) FinishTrimmed() ([]Result, Notes, bool) {
+// them, or if it has given up because interrupted has returned an error. The column may not be used afterwards.
+func (c *Column) FinishTrimmed(interrupted func() error) ([]Result, Notes, bool) {
 	if !c.Settled() {
 		return nil, 0, false
 	}
@@ -381,7 +381,11 @@ func (c *Column) FinishTrimmed() ([]Result, Notes, bool) {
 	case TopK, BottomK:
 		return c.finishTops(), c.notes, true
 	case Quantile:
-		return c.one(c.finishRows())
+		values, ok := c.finishRows(interrupted)
+		if !ok {
+			return nil, 0, false
+		}
+		return c.one(values)
 	case CountValues:
 		return c.finishCounts(), c.notes, true
 	case Sum:

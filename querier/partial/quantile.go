@@ -13,8 +13,8 @@ func (c *Column) addRow(v Values) {
 // band is how many steps are converted from rows to columns at a time: as many as share a cache line.
 const band = 8
 
-// finishRows computes the quantile of all rows at each step.
-func (c *Column) finishRows() []float64 {
+// finishRows computes the quantile of all rows at each step. It returns false after an interruption.
+func (c *Column) finishRows(interrupted func() error) ([]float64, bool) {
 	// A band visits only the rows that reach into it.
 	starting := make([][]int32, (c.span.Len()+band-1)/band)
 	for i := range c.rows {
@@ -30,6 +30,9 @@ func (c *Column) finishRows() []float64 {
 		active  []int32
 	)
 	for number, rows := range starting {
+		if interrupted() != nil {
+			return nil, false
+		}
 		if len(rows) > 0 {
 			active = append(active, rows...)
 			slices.Sort(active) // The order of series decides between zeros of different signs.
@@ -42,7 +45,7 @@ func (c *Column) finishRows() []float64 {
 			}
 		}
 	}
-	return out
+	return out, true
 }
 
 // transpose collects the values that some rows have in the band that begins at a step. It returns the rows that go on

@@ -50,7 +50,7 @@ func Merge(sets ...*Set) (*Set, bool) {
 }
 
 // MergeLimited is Merge with a limit on memory. A merged column also spans the steps between those of its parts, so take
-// is called before a column grows, and its error ends the merge.
+// is called before each column is merged, with 0 if it does not grow. Its error ends the merge.
 func MergeLimited(take func(bytes int64) error, sets ...*Set) (*Set, bool, error) {
 	into := sets[0]
 	if len(sets) == 1 {
@@ -72,10 +72,8 @@ func MergeLimited(take func(bytes int64) error, sets ...*Set) (*Set, bool, error
 				continue
 			}
 			has := &into.Groups[i]
-			if growth := has.Column.mergeBytes(g.Column); growth > 0 {
-				if err := take(growth); err != nil {
-					return nil, false, err
-				}
+			if err := take(max(has.Column.mergeBytes(g.Column), 0)); err != nil {
+				return nil, false, err
 			}
 			has.First = min(has.First, g.First)
 			if !has.Column.Merge(g.Column) {

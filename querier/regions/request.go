@@ -16,6 +16,7 @@ import (
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/querier/leaf"
 	"github.com/barograph-db/barograph/querier/plan"
+	"github.com/barograph-db/barograph/storage/panics"
 	"github.com/barograph-db/barograph/storage/scope"
 )
 
@@ -231,6 +232,10 @@ var kindsPassed = []querier.Kind{querier.Internal, querier.Timeout, querier.TooM
 
 // leavesOut reports whether a region is left out after this error of it.
 func leavesOut(ctx context.Context, err error) bool {
+	if errors.Is(err, panics.Err) {
+		return false
+	}
+
 	var down *downError
 	var late *lateError
 	var failure *leaf.Failure

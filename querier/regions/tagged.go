@@ -15,6 +15,7 @@ import (
 	"github.com/barograph-db/barograph/storage/cardinality"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/frame"
+	"github.com/barograph-db/barograph/storage/panics"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -49,7 +50,7 @@ func forOlder(all []chunk.Series) (err error) {
 const mergedSeries = "two stored series were merged into one"
 
 // Select returns the matching series in their new order, so it reads all of them first.
-func (n tagged) Select(ctx context.Context, sel series.Selector) (chunk.SeriesSet, error) {
+func (n tagged) Select(ctx context.Context, sel series.Selector) (_ chunk.SeriesSet, err error) {
 	want := n.tag.selects(sel.Matchers)
 	if want.none {
 		return &list{}, nil
@@ -62,12 +63,19 @@ func (n tagged) Select(ctx context.Context, sel series.Selector) (chunk.SeriesSe
 	if err != nil {
 		return nil, err
 	}
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, set.Close())
+		}
+	}()
+	defer panics.Recover(ctx, &err)
+
 	l := &list{from: set}
 	if l.all, err = n.tag.put(set, want.late, sel.Take); err == nil && n.older {
 		err = forOlder(l.all)
 	}
 	if err != nil {
-		return nil, errors.Join(err, set.Close())
+		return nil, err
 	}
 	var merged series.Labels
 	if l.all, merged = joined(l.all); merged != nil {

@@ -127,6 +127,6 @@ func FuzzPartial(f *testing.F) {
 		again, err := decodePartial(encodePartial(t, got), x, free)
 		require.NoError(t, err)
 		require.Equal(t, got.Set.Append(nil), again.Set.Append(nil))
-		_, _ = x.Finish(eval.Params{Grid: eval.Grid{Step: 1, Steps: 3}, MaxSamples: 1 << 40}, got.Part, again.Part)
+		_, _ = x.Finish(t.Context(), eval.Params{Grid: eval.Grid{Step: 1, Steps: 3}, MaxSamples: 1 << 40}, got.Part, again.Part)
 	})
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/barograph-db/barograph/storage/cardinality"
 	"github.com/barograph-db/barograph/storage/changes"
 	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/panics"
 )
 
 // Limits are a node's limits for requests of other nodes.
@@ -213,6 +214,8 @@ func (s *Server) answerInTurn(ctx context.Context, method string, body []byte, d
 		return 0, waited, err
 	}
 	defer admission.Close()
+	defer panics.Recover(ctx, &err)
+
 	c, err := s.admitted(method, body, send, admission)
 	if err != nil {
 		return 0, waited, err
