@@ -186,7 +186,7 @@ func (e *evaluation) queryWithRetries(ctx context.Context, res *result) error {
 
 		// This collects the coverage of the expression, and of the queries in templates.
 		ctx = coverage.Begin(ctx, coverage.Rule)
-		err := e.query(ctx, res)
+		err := e.contain(ctx, res.rule, func(ctx context.Context) error { return e.query(ctx, res) })
 		res.lacked = ledger.LackOf(coverage.Of(ctx))
 		return err
 	})
@@ -214,8 +214,11 @@ func (e *evaluation) retry(ctx context.Context, until time.Time, try func(contex
 }
 
 func (e *evaluation) attempt(ctx context.Context, try func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, e.opts.Timeout)
+	deadline := time.Now().Add(e.opts.Timeout)
+	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
+	e.attempts.begin(e, deadline)
+	defer e.attempts.end(e)
 	return try(ctx)
 }
 

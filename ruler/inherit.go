@@ -41,10 +41,12 @@ func (e *evaluation) inherit(ctx context.Context, r *rules.Rule) {
 	}
 
 	held := e.held.Held()
-	err := e.retry(ctx, e.retryDeadline, func(ctx context.Context) (err error) {
+	err := e.retry(ctx, e.retryDeadline, func(ctx context.Context) error {
 		e.held.ShrinkTo(held)
-		res.alerts, err = e.formerAlerts(ctx, r)
-		return err
+		return e.contain(ctx, r, func(ctx context.Context) (err error) {
+			res.alerts, err = e.formerAlerts(ctx, r)
+			return err
+		})
 	})
 	if err != nil { // Its first evaluation continues the alerts that it finds.
 		e.failed(ctx, res.index, err)
@@ -85,7 +87,7 @@ func (e *evaluation) formerAlerts(ctx context.Context, r *rules.Rule) ([]*alert.
 func (e *evaluation) storedAlerts(ctx context.Context, r *rules.Rule) (map[labels.Labels]*storedAlert, error) {
 	offset, until := e.group.QueryOffset.Milliseconds(), e.opts.Takeover.Until
 	oldest := until - offset - (e.group.Interval + inheritLookback).Milliseconds()
-	active, err := e.opts.Last(ctx, labels.FromStrings(model.MetricNameLabel, alert.ForSeriesName, labels.AlertName, r.Name), oldest, until)
+	active, err := e.last(ctx, labels.FromStrings(model.MetricNameLabel, alert.ForSeriesName, labels.AlertName, r.Name), oldest, until)
 	if err != nil || len(active) == 0 {
 		return nil, err
 	}
@@ -98,7 +100,7 @@ func (e *evaluation) storedAlerts(ctx context.Context, r *rules.Rule) (map[label
 		}
 	}
 
-	firing, err := e.opts.Last(ctx, alert.FiringLabels(r.Name), oldest, until)
+	firing, err := e.last(ctx, alert.FiringLabels(r.Name), oldest, until)
 	for _, s := range firing {
 		if a := stored[alert.ForLabelsOf(s.Labels)]; a != nil {
 			a.firing = s.Value == 1 && s.At+offset >= a.activeAt

@@ -9,6 +9,7 @@ import (
 
 	"github.com/barograph-db/barograph/ruler/alert"
 	"github.com/barograph-db/barograph/ruler/rules"
+	"github.com/barograph-db/barograph/storage/panics"
 )
 
 // The region label is added by global queries and is not stored. An expression that selects on it works in a query over all
@@ -42,7 +43,7 @@ func (u *runner) checkRegionLabel(ctx context.Context, e *evaluation) {
 	}
 	if now := time.Now(); now.After(c.next) {
 		c.next = now.Add(labelCheckInterval)
-		if err := u.findUnlabelled(ctx); err != nil {
+		if err := u.findUnlabelled(panics.LogTo(ctx, u.opts.Logger, "group", u.group.Key.String())); err != nil {
 			u.opts.Logger.Debug("Could not check whether stored series have the region label", "group", u.group.Key.String(), "err", err)
 		} else if len(c.warned) == 0 {
 			c.next = now.Add(10 * labelCheckInterval)

@@ -62,7 +62,7 @@ func (e *evaluation) resume(ctx context.Context, r *rules.Rule, step alert.Rule,
 	offset := e.group.QueryOffset.Milliseconds()
 	// Thousands of rules may share the name, and differ only in their labels.
 	own := output{metric: alert.ForSeriesName, alert: r.Name}.selection(fixedLabels(r))
-	samples, err := e.opts.Last(ctx, own.with, oldest-offset+1, first-offset-1)
+	samples, err := e.last(ctx, own.with, oldest-offset+1, first-offset-1)
 	if err != nil {
 		return err
 	}

@@ -31,6 +31,7 @@ type Ruler struct {
 	writers            atomic.Pointer[writers] // see globalWriters
 	successionCache    successionCache
 	claims             claims
+	attempts           attempts
 	isRunning          atomic.Bool
 	// Capacity 1: the settings have changed.
 	applied, filesApplied chan struct{}

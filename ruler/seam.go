@@ -77,7 +77,7 @@ func (u *runner) hasResultBefore(ctx context.Context, at int64) (bool, error) {
 		if r.Kind != rules.Recording || e.out.Paused {
 			continue
 		}
-		results, err := u.opts.Last(ctx, labels.FromStrings(model.MetricNameLabel, r.Name), from, e.queryTime())
+		results, err := u.last(ctx, labels.FromStrings(model.MetricNameLabel, r.Name), from, e.queryTime())
 		if err != nil || len(results) > 0 {
 			return err == nil, err
 		}

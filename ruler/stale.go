@@ -29,15 +29,18 @@ func (u *runner) recall(ctx context.Context, owner *scope.User) {
 		if missing { // Each further rule might wait for the same region.
 			continue
 		}
-		within, cancel := context.WithTimeout(ctx, u.opts.Timeout)
-		vector, err := query(within, r.Query(), e.queryTime())
-		cancel()
-		if err != nil {
-			missing = missesRegion(err)
-			continue
+		recall := func(ctx context.Context) error {
+			vector, err := query(ctx, r.Query(), e.queryTime())
+			if err != nil {
+				return err
+			}
+			_, series, err := e.recorded(r, vector)
+			if err == nil {
+				u.memory.series[r.ID] = series
+			}
+			return err
 		}
-		if _, series, err := e.recorded(r, vector); err == nil {
-			u.memory.series[r.ID] = series
-		}
+		err := e.attempt(ctx, func(ctx context.Context) error { return e.contain(ctx, r, recall) })
+		missing = missesRegion(err)
 	}
 }

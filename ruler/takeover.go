@@ -125,7 +125,7 @@ func (e *evaluation) lastRecorded(ctx context.Context) int64 {
 			continue
 		}
 		err := e.retry(ctx, e.retryDeadline, func(ctx context.Context) error {
-			results, err := e.opts.Last(ctx, labels.FromStrings(model.MetricNameLabel, r.Name), oldest-offset, t.Until-offset)
+			results, err := e.last(ctx, labels.FromStrings(model.MetricNameLabel, r.Name), oldest-offset, t.Until-offset)
 			for _, s := range results {
 				newest = max(newest, s.At+offset)
 			}
@@ -154,7 +154,7 @@ func (e *evaluation) omitMerged(ctx context.Context, res *result) error {
 
 	// Its timestamps differ from this cluster's by at most half an interval, while the previous evaluation is a whole one away.
 	radius := e.group.Interval.Milliseconds() / 2
-	stored, err := e.opts.Last(ctx, labels.FromStrings(model.MetricNameLabel, res.rule.Name), e.queryTime()-radius, e.queryTime()+radius)
+	stored, err := e.last(ctx, labels.FromStrings(model.MetricNameLabel, res.rule.Name), e.queryTime()-radius, e.queryTime()+radius)
 	if err != nil {
 		return err
 	}

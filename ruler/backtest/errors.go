@@ -8,6 +8,7 @@ import (
 
 	"github.com/barograph-db/barograph/ruler"
 	"github.com/barograph-db/barograph/ruler/alert"
+	"github.com/barograph-db/barograph/storage/panics"
 )
 
 // refusal is an error with its HTTP status, its errorType in the API, and its outcome in metrics.
@@ -35,7 +36,9 @@ func isTemporary(err error) bool {
 }
 
 // endsBacktest reports whether the error of an evaluation is not one that the real rule would have had at that time.
-func endsBacktest(err error) bool { return isTemporary(err) || errors.Is(err, alert.ErrMemory) }
+func endsBacktest(err error) bool {
+	return isTemporary(err) || errors.Is(err, alert.ErrMemory) || errors.Is(err, panics.Err)
+}
 
 // classify returns any error as a refusal.
 func classify(err error) *refusal {
@@ -48,6 +51,8 @@ func classify(err error) *refusal {
 		return &refusal{err, http.StatusRequestEntityTooLarge, "bad_data", invalid}
 	case errors.Is(err, context.Canceled):
 		return &refusal{err, http.StatusServiceUnavailable, "canceled", canceled}
+	case errors.Is(err, panics.Err):
+		return &refusal{err, http.StatusInternalServerError, "internal", failed}
 	case isTemporary(err):
 		return &refusal{err, http.StatusServiceUnavailable, "unavailable", failed}
 	case errors.Is(err, alert.ErrMemory):

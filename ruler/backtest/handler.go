@@ -13,6 +13,7 @@ import (
 
 	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/envelope"
+	"github.com/barograph-db/barograph/storage/panics"
 	"github.com/barograph-db/barograph/storage/scope"
 )
 
@@ -117,6 +118,8 @@ func (h *Handler) serve(out *stream, req *http.Request) (outcome string, err err
 		return "", err
 	}
 	defer release()
+	defer panics.Recover(panics.LogTo(req.Context(), h.opts.Logger, "path", req.URL.Path), &err)
+
 	p, err := newPlan(req.Context(), h.opts.Ruler, req.Form, h.opts.Clock.Now())
 	if err != nil {
 		return "", err

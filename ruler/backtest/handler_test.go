@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"errors"
+	"log/slog"
 	"math"
 	"net/http"
 	"net/http/httptest"
@@ -18,6 +19,7 @@ import (
 	"github.com/barograph-db/barograph/ruler"
 	"github.com/barograph-db/barograph/ruler/backtest"
 	"github.com/barograph-db/barograph/ruler/rules"
+	"github.com/barograph-db/barograph/storage/panics"
 	"github.com/barograph-db/barograph/storage/scope"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
@@ -49,6 +51,18 @@ func TestAlertThatFiredLongBeforeTheRange(t *testing.T) {
 	res = f.run(rule + "&start=720000&end=721200")
 	require.Len(t, res.Warnings, 1)
 	require.Contains(t, res.Warnings[0], "may already have been firing")
+}
+
+func TestPanicFailsOnlyTheBacktest(t *testing.T) {
+	var log strings.Builder
+	f := newFixture(t, backtest.Options{
+		Query:      func(context.Context, backtest.Query) (backtest.Result, error) { panic("an injected bug") },
+		MaxRunning: 1, Logger: slog.New(slog.NewTextHandler(&log, nil)),
+	})
+	for range 2 { // The first one must give up its place.
+		require.Equal(t, panics.Err.Error(), f.post(t.Context(), "expr=up&start=600&end=1200").Error)
+	}
+	require.Equal(t, 2, strings.Count(log.String(), "an injected bug"))
 }
 
 func TestBadRequests(t *testing.T) {

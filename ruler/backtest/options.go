@@ -3,6 +3,7 @@ package backtest
 import (
 	"cmp"
 	"context"
+	"log/slog"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -63,6 +64,7 @@ type Options struct {
 	// Timeout limits the duration of a backtest; default 10 minutes.
 	Timeout time.Duration
 
+	Logger     *slog.Logger          // for panics; nil discards them
 	Registerer prometheus.Registerer // nil leaves metrics unregistered
 
 	// Clock has the cluster's time; nil is the machine's clock.
@@ -76,4 +78,5 @@ func (o *Options) EnsureDefaults() {
 	o.MaxPeriods = cmp.Or(o.MaxPeriods, 50_000)
 	o.MaxRunning = cmp.Or(o.MaxRunning, 4)
 	o.Timeout = cmp.Or(o.Timeout, 10*time.Minute)
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 }

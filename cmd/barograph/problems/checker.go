@@ -59,6 +59,7 @@ func (c *checker) check(now time.Time) {
 		}
 	}
 	conditions := slices.Concat(c.raftConditions(), conditionsOf(now, c.nodeState()), c.relabelConditions(now), c.startConditions(), c.queryConditions())
+	conditions = append(conditions, c.rules.Load().conditions()...)
 	conditions = slices.Concat(conditions, c.networkConditions(), c.flagConditions(), c.collisionConditions(), c.rescueConditions(), c.memory, c.tlsConditions())
 	conditions = append(conditions, c.failingDiscoveries()...) // Last, since gossip drops what exceeds its limit.
 	own, before := c.dated(now, conditions), c.ownConditions()

@@ -35,6 +35,7 @@ var describers = map[string]func(l *list, n *cluster.NodeStatus, s Condition) Pr
 	slowStart:     describeSlowStart,
 	queryLogFails: describeQueryLog,
 	queriesWait:   describeQueriesWait,
+	rulesStuck:    describeRulesStuck,
 	accessLost:    describeAccessLost,
 	limitUnusable: describeLimitUnusable,
 

@@ -151,6 +151,7 @@ var kinds = []kind{
 	{"node-incompatible", Critical, 0, 0},
 	{ruleStateFull, Critical, 0, 0},
 	{"rules-fail", Critical, 0, 0},
+	{rulesStuck, Critical, 0, 0},
 	{"alertmanager-fails", Critical, 0, 0},
 	{"alertmanager-none", Critical, 0, 0},
 	{alertmanagerConfig, Critical, 0, 0},
