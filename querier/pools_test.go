@@ -25,6 +25,7 @@ func TestPoolsKeepNoState(t *testing.T) {
 	for seed := range dataSets(t, 0, func() {}) {
 		t.Run(fmt.Sprint("floats ", seed), func(t *testing.T) {
 			d := newDifferential(t, seed, false)
+			d.opts.Features = []string{"promql-experimental-functions"} // Other features leave most queries to Prometheus' engine.
 			compareWithFreshPools(d, d.request)
 		})
 		t.Run(fmt.Sprint("histograms ", seed), func(t *testing.T) {
