@@ -54,10 +54,10 @@ func (s side[T]) consistent() bool {
 	return buckets == int64(len(*s.values))
 }
 
-// within reports whether the spans ascend from lowest to highest at most, and none is empty.
-func (s side[T]) within(lowest, highest int32) bool {
+// spansWithin reports whether spans ascend from lowest to highest at most, and none is empty.
+func spansWithin(spans []histogram.Span, lowest, highest int32) bool {
 	end, least := int64(0), int64(lowest)
-	for _, span := range *s.spans {
+	for _, span := range spans {
 		end += int64(span.Offset)
 		if span.Length == 0 || end < least {
 			return false
@@ -68,7 +68,7 @@ func (s side[T]) within(lowest, highest int32) bool {
 	return end-1 <= int64(highest)
 }
 
-// confine rewrites the buckets so that within holds. Those outside the range are added to the nearest one inside.
+// confine rewrites the buckets so that spansWithin holds. Those outside the range are added to the nearest one inside.
 func (s side[T]) confine(lowest, highest int32) {
 	type bucket struct {
 		index int32

@@ -65,7 +65,7 @@ func normalize[T count](h histogramParts[T], lib library, maxBuckets int) error 
 	}
 
 	for _, one := range [...]side[T]{h.positive, h.negative} {
-		if one.within(MinBucketIndex, MaxBucketIndex) {
+		if spansWithin(*one.spans, MinBucketIndex, MaxBucketIndex) {
 			continue
 		}
 		for index := range one.all {
@@ -88,11 +88,19 @@ func normalize[T count](h histogramParts[T], lib library, maxBuckets int) error 
 // the last one inside it, whose bounds are the same: 0 or infinite. The result's layout depends only on the original layout.
 // Slices are replaced rather than modified, since iterators share them.
 func (s Sample) MakeQueryable() {
-	if s.H != nil {
-		makeQueryable(intParts(s.H))
-	} else {
-		makeQueryable(floatParts(s.FH))
+	if h := s.H; h != nil && !isOrdinary(h.Schema, h.ZeroThreshold, h.CustomValues, h.PositiveSpans, h.NegativeSpans) {
+		makeQueryable(intParts(h))
 	}
+	if h := s.FH; h != nil && !isOrdinary(h.Schema, h.ZeroThreshold, h.CustomValues, h.PositiveSpans, h.NegativeSpans) {
+		makeQueryable(floatParts(h))
+	}
+}
+
+// isOrdinary is a quick test for exponential histograms that need no change. It runs for each one that a query reads.
+func isOrdinary(schema int32, zeroThreshold float64, bounds []float64, positive, negative []histogram.Span) bool {
+	isExponential := !histogram.IsCustomBucketsSchema(schema) && bounds == nil
+	return isExponential && zeroThreshold >= 0 &&
+		spansWithin(positive, MinBucketIndex, MaxBucketIndex) && spansWithin(negative, MinBucketIndex, MaxBucketIndex)
 }
 
 func makeQueryable[T count](h histogramParts[T]) {
@@ -112,7 +120,7 @@ func makeQueryable[T count](h histogramParts[T]) {
 	}
 
 	for _, one := range [...]side[T]{h.positive, h.negative} {
-		if !one.within(lowest, highest) {
+		if !spansWithin(*one.spans, lowest, highest) {
 			one.confine(lowest, highest)
 		}
 	}

@@ -144,3 +144,15 @@ func TestCompactAsPrometheus(t *testing.T) {
 		}
 	}
 }
+
+// Both run for each histogram that is written or read.
+func TestOrdinaryHistogramNeedsNoMemory(t *testing.T) {
+	for _, s := range bothKinds(counted(spans{{Offset: -2, Length: 2}, {Offset: 4, Length: 1}}, 1, 0, 2)) {
+		require.Zero(t, testing.AllocsPerRun(10, func() {
+			s.MakeQueryable()
+			if err := s.Normalize(3); err != nil {
+				t.Error(err)
+			}
+		}))
+	}
+}
