@@ -173,7 +173,7 @@ sim: go ## simulate a cluster under the faults of SEED, and print its history
 	$(RACE_ALL) -count=1 -run '^$(SIM)$$' -v ./cmd/barograph/node/ -sim.seed=$(SEED)
 
 sim-long: go ## simulate clusters under faults of new seeds, of each kind for SIMTIME (1h)
-	$(RACE_ALL) -timeout 0 -run '^Test(Simulat(ion|edCopy)|FaultsInTwoZones|LargeCluster|RemovedSeries|ReturningNodes|Pager|(Two|Active)Sites|(Targets|Pushes)UnderFaults)$$' -v ./cmd/barograph/node/ -sim.time=$(SIMTIME)
+	$(RACE_ALL) -timeout 0 -run '^Test(Simulat(ion|edCopy)|FaultsInTwoZones|LargeCluster|RemovedSeries|ReturningNodes|Pager|LifeOfSamples|(Two|Active)Sites|(Targets|Pushes)UnderFaults)$$' -v ./cmd/barograph/node/ -sim.time=$(SIMTIME)
 
 sim-month: go ## simulate a month of operations with COUNT (10) new seeds and those that have failed before, and list the failures
 	$(GO) test $(INVARIANTS) -count=1 -timeout 0 -run '^TestMonthOfOperations$$' -v ./cmd/barograph/node/ -month.fresh=$(COUNT) -month.failed $(ARGS)

@@ -37,6 +37,9 @@ var ciTests = []choice{
 	{dir: nodeDir, tests: "TestSimulatedCopy|TestRestartWhileAWriterIsAway"},
 	{dir: nodeDir, tests: "TestTwoSites|TestActiveSites", args: "-sim.seed=3"},
 	{dir: nodeDir, tests: "TestReturningNodes", args: "-sim.seed=1"},
+	// Odd samples live on a standalone node, and in a cluster.
+	{dir: nodeDir, tests: "TestLifeOfSamples", args: "-sim.seed=1"},
+	{dir: nodeDir, tests: "TestLifeOfSamples", args: "-sim.seed=2"},
 	{dir: nodeDir, tests: "TestDamagedFiles|TestHistogramsAreAdmittedByTheirCost"},
 
 	{dir: "storage", tests: "TestPowerLossAtEverySync|TestCrashAtEveryStep"},
@@ -74,6 +77,7 @@ var fullTests = []choice{
 
 	{dir: nodeDir, tests: "TestSimulation|TestFaultsInTwoZones|TestTargetsUnderFaults|TestPushesUnderFaults", mode: invariants, args: "-sim.first=SEED"},
 	{dir: nodeDir, tests: "TestLargeCluster|TestRemovedSeries|TestPager|TestBrokenLinks|TestReturningNodes", mode: invariants, args: "-sim.first=SEED"},
+	{dir: nodeDir, tests: "TestLifeOfSamples", mode: invariants, args: "-sim.first=SEED"},
 	{dir: nodeDir, tests: "TestTwoSites|TestActiveSites|TestCutOffSites", mode: invariants, args: "-sim.seed=SEED"},
 	{dir: nodeDir, tests: "TestSimulatedCopy", mode: invariants, args: "-sim.copy=SEED"},
 	{dir: nodeDir, tests: "TestMonthOfOperations", mode: invariants, args: "-month.fresh=2 -sim.first=SEED"},
