@@ -238,7 +238,7 @@ func (e *evaluation) failed(ctx context.Context, rule int, err error) {
 	}
 	report.Err += err.Error()
 	if ctx.Err() == nil && !e.wasMissing(report, rule) {
-		e.opts.Logger.Warn("Rule evaluation failed", "group", e.group.Key.String(), "rule", e.group.Rules[rule].Name,
+		e.opts.Logger.Warn("Rule evaluation failed", "group", e.group.Key.String(), "rule", rules.Shorten(e.group.Rules[rule].Name),
 			"at", time.UnixMilli(e.at).UTC(), "err", err)
 	}
 }

@@ -75,7 +75,9 @@ func (r *Ruler) setGroup(ctx context.Context, c ledger.Set, text []byte) error {
 	if _, ok := r.user(owner); !ok {
 		return &InvalidError{fmt.Errorf("the owner %.200q is not a user with the role rules", owner)}
 	}
-	group, release, err := r.validate(ctx, namespace, text)
+	opts := r.settings.Load().Rules
+	opts.LimitNames = true
+	group, release, err := r.validate(ctx, namespace, text, opts)
 	defer release()
 	if err != nil {
 		return err
@@ -98,12 +100,11 @@ func (r *Ruler) setGroup(ctx context.Context, c ledger.Set, text []byte) error {
 }
 
 // validate parses a group that a client has sent. Its memory is accounted for until release is called, also after an error.
-func (r *Ruler) validate(ctx context.Context, namespace string, text []byte) (group rules.Text, release func(), err error) {
+func (r *Ruler) validate(ctx context.Context, namespace string, text []byte, opts rules.Options) (group rules.Text, release func(), err error) {
 	release = func() {}
 	if err := checkNamespace(namespace); err != nil {
 		return group, release, err
 	}
-	opts := r.settings.Load().Rules
 	if r.opts.Account != nil {
 		opts.Account, release = r.opts.Account(ctx)
 	}

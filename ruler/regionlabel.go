@@ -76,7 +76,7 @@ func (u *runner) findUnlabelled(ctx context.Context) error {
 		} else if !c.warned[r.ID] {
 			c.warned[r.ID] = true
 			u.opts.Logger.Warn("A local rule selects on the region label, which the stored series do not have; to read all regions, make its group global",
-				"group", u.group.Key.String(), "rule", r.Name, "label", c.label)
+				"group", u.group.Key.String(), "rule", rules.Shorten(r.Name), "label", c.label)
 		}
 	}
 	return nil

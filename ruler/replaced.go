@@ -216,7 +216,7 @@ func (e *evaluation) replacedMarkers(ctx context.Context, w output, r *replaceme
 	stored, err := e.last(ctx, selected.with, oldest, max(e.queryTime(), e.opts.Clock.Now().UnixMilli()))
 	if err != nil {
 		r.failed = true
-		e.opts.Logger.Debug("Could not look for the series of replaced rules", "group", e.group.Key.String(), "series", selected.String(), "err", err)
+		e.opts.Logger.Debug("Could not look for the series of replaced rules", "group", e.group.Key.String(), "series", rules.Shorten(selected.String()), "err", err)
 		return markers
 	}
 

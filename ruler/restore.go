@@ -20,7 +20,7 @@ func (r *Ruler) RestoreGroup(ctx context.Context, s ledger.Source, at int64) (ad
 	if view, _ := r.opts.Ledger.View(); view.Group(key) != nil {
 		return false, nil
 	}
-	group, release, err := r.validate(ctx, s.Namespace, []byte(s.YAML))
+	group, release, err := r.validate(ctx, s.Namespace, []byte(s.YAML), r.settings.Load().Rules)
 	defer release()
 	if err != nil {
 		return false, err

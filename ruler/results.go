@@ -83,7 +83,7 @@ func (e *evaluation) alerting(ctx context.Context, res *result, vector promql.Ve
 		return nil, err
 	}
 	if err := e.resume(ctx, r, step, vector, found, res.alerts); err != nil { // The next evaluation tries again.
-		e.opts.Logger.Debug("Could not look for an earlier start of pending alerts", "group", e.group.Key.String(), "rule", r.Name, "err", err)
+		e.opts.Logger.Debug("Could not look for an earlier start of pending alerts", "group", e.group.Key.String(), "rule", rules.Shorten(r.Name), "err", err)
 	}
 	res.samples = e.alertSamples(r, res.alerts)
 	for _, s := range res.samples { // They have labels that the alerts lack.

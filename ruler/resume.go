@@ -83,7 +83,7 @@ func (e *evaluation) resume(ctx context.Context, r *rules.Rule, step alert.Rule,
 	}
 	if len(active) > 0 {
 		e.opts.Logger.Info("Pending alerts continue from their start in imported samples of ALERTS_FOR_STATE",
-			"group", e.group.Key.String(), "rule", r.Name, "alerts", len(active))
+			"group", e.group.Key.String(), "rule", rules.Shorten(r.Name), "alerts", len(active))
 	}
 	return nil
 }

@@ -289,7 +289,7 @@ func (u *runner) evaluation(at int64) *evaluation {
 func (u *runner) evaluate(ctx context.Context, e *evaluation) {
 	late := u.opts.Clock.Since(u.due(u.group, e.at))
 	ctx = promql.NewOriginContext(u.authorize(ctx, e), map[string]any{ // For the query log, as in Prometheus.
-		"ruleGroup": map[string]string{"file": u.group.Namespace, "name": u.group.Name},
+		"ruleGroup": map[string]string{"file": u.group.Namespace, "name": rules.Shorten(u.group.Name)},
 	})
 	if u.cheap && u.opts.MarkCheap != nil {
 		ctx = u.opts.MarkCheap(ctx)

@@ -193,7 +193,7 @@ func (x *expansion) expand(ctx context.Context, text string, s *promql.Sample, d
 	why := shorten(err.Error())
 	if x.lacking == nil && !p.logged { // The caller logs temporary errors.
 		p.logged = true
-		x.Logger.Warn("Could not expand a template of an alert", "alert", x.rule.Name, "err", why)
+		x.Logger.Warn("Could not expand a template of an alert", "alert", rules.Shorten(x.rule.Name), "err", why)
 	}
 	return "<error expanding template: " + why + ">", nil
 }

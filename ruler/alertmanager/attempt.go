@@ -9,6 +9,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/ruler/alertmanager/robot"
 	"github.com/barograph-db/barograph/ruler/alertmanager/state"
+	"github.com/barograph-db/barograph/ruler/rules"
 	"github.com/barograph-db/barograph/storage/backoff"
 )
 
@@ -129,7 +130,7 @@ func (d *dispatcher) fail(at *attempt, now time.Time) {
 		}
 		if l.err != o.text && i == 0 && !l.passes.probing() {
 			d.opts.Logger.Error("Could not send a notification; retrying", "receiver", at.to.receiver, "integration", at.to.position,
-				"group", l.labels.String(), "node", peers.Name(d.cluster.Peers, at.via), "err", o.text)
+				"group", rules.Shorten(l.labels.String()), "node", peers.Name(d.cluster.Peers, at.via), "err", o.text)
 		}
 		l.failures++
 		l.dueSince, l.lastErr = time.Time{}, o.text

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/ruler/alertmanager/state"
+	"github.com/barograph-db/barograph/ruler/rules"
 )
 
 // A site that has lost its route to a target, or its whole uplink, draws false conclusions. So either site withholds two kinds of changes:
@@ -35,7 +36,7 @@ func (d *dispatcher) reconsider(l *lane, m member, now time.Time) member {
 	switch lastWithheld := l.withheld[m.id]; {
 	case d.withholds(l, m.item, now):
 		if m.Resolved && !lastWithheld.pending {
-			d.opts.Logger.Info("The end of an alert is held back, because the other site still sees it", "alert", m.Labels, "receiver", l.to.receiver)
+			d.opts.Logger.Info("The end of an alert is held back, because the other site still sees it", "alert", rules.Shorten(m.Labels.String()), "receiver", l.to.receiver)
 		}
 		d.withhold(l, m.item, now)
 

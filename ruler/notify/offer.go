@@ -5,6 +5,8 @@ import (
 	"errors"
 	"net/http"
 	"time"
+
+	"github.com/barograph-db/barograph/ruler/rules"
 )
 
 const (
@@ -87,7 +89,7 @@ func (s *sender) post(ctx context.Context, part []*entry) error {
 	}
 	s.plainUntil = time.Now().Add(plainFor)
 	s.logger.Warn("Alertmanager rejected label names such as host.name; sending host_name instead. Alertmanager 0.27 and newer accept them",
-		"alert", part[0].alert.Labels.String(), "err", err)
+		"alert", rules.Shorten(part[0].alert.Labels.String()), "err", err)
 	return nil
 }
 
@@ -112,7 +114,7 @@ func (s *sender) drop(all []refused) {
 			more += n
 			continue
 		}
-		s.logger.Error("Alertmanager rejected alerts; dropping them", "alerts", n, "first", r.alerts[0].alert.Labels.String(), "err", r.why)
+		s.logger.Error("Alertmanager rejected alerts; dropping them", "alerts", n, "first", rules.Shorten(r.alerts[0].alert.Labels.String()), "err", r.why)
 	}
 	if more > 0 {
 		s.logger.Error("Alertmanager rejected more alerts of the same batch; dropping them", "alerts", more)

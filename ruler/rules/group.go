@@ -25,12 +25,15 @@ func (k Key) Compare(o Key) int {
 	return cmp.Or(cmp.Compare(k.Owner, o.Owner), cmp.Compare(k.Namespace, o.Namespace), cmp.Compare(k.Name, o.Name))
 }
 
-// String returns the key as used in metrics and logs. Without an owner it is the same as in Prometheus.
-func (k Key) String() string {
+// String returns the key as used in metrics and logs. Without an owner or a very long name, it is the same as in Prometheus.
+func (k Key) String() string { return k.withName(Shorten(k.Name)) }
+
+// withName returns the owner and the namespace of the key, followed by a name.
+func (k Key) withName(name string) string {
 	if k.Owner != "" {
-		return k.Owner + "/" + k.Namespace + ";" + k.Name
+		return k.Owner + "/" + k.Namespace + ";" + name
 	}
-	return k.Namespace + ";" + k.Name
+	return k.Namespace + ";" + name
 }
 
 // Group is a group of rules, which are evaluated in order, so that each sees the results of the previous ones.
@@ -112,7 +115,7 @@ func identify(rules []Rule) {
 // offset is the position of the group's timestamps in the interval: a hash of its key, so that groups are spread, and all
 // nodes compute the same. It is in whole milliseconds, as timestamps are.
 func (g *Group) offset() int64 {
-	return int64(xxhash.Sum64String(g.Key.String()) % uint64(g.Interval.Milliseconds()))
+	return int64(xxhash.Sum64String(g.Key.withName(g.Key.Name)) % uint64(g.Interval.Milliseconds()))
 }
 
 // At returns the last timestamp of the group that is not after t, both in Unix milliseconds.

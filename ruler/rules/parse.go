@@ -31,6 +31,8 @@ type Options struct {
 	MaxRules int
 	// MaxTemplate limits the template of a label or annotation, in bytes; default 64 KiB.
 	MaxTemplate int
+	// LimitNames makes Single refuse names beyond MaxNameBytes.
+	LimitNames bool
 	// Account limits the resources of Single; by default there are no limits.
 	Account Account
 }

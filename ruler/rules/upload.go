@@ -53,6 +53,11 @@ func Single(data []byte, o Options) (Text, error) {
 	if err != nil {
 		return Text{}, err
 	}
+	if o.LimitNames {
+		if err := g.checkNames(); err != nil {
+			return Text{}, err
+		}
+	}
 	labelBytes := 0
 	for name, value := range g.Labels {
 		labelBytes += len(name) + len(value) + 2

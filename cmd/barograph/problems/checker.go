@@ -9,6 +9,7 @@ import (
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/ingest/push"
 	"github.com/barograph-db/barograph/ingest/scrape"
+	"github.com/barograph-db/barograph/ruler/rules"
 	"github.com/barograph-db/barograph/storage/secretfile"
 )
 
@@ -207,7 +208,9 @@ func (r *ruleState) failing() (failing []Rule) {
 	for _, g := range r.ruler.Status() {
 		for i := range g.Rules {
 			if rule := &g.Rules[i]; rule.Err != "" {
-				failing = append(failing, Rule{File: origin(g), Group: g.Name, Name: rule.Name, Err: rule.Err, MissingRegion: rule.MissingRegion})
+				failing = append(failing, Rule{
+					File: origin(g), Group: rules.Shorten(g.Name), Name: rules.Shorten(rule.Name), Err: rule.Err, MissingRegion: rule.MissingRegion,
+				})
 			}
 		}
 	}

@@ -144,7 +144,7 @@ func (n Node) Starved(relabeled *relabeling.Rules) (all []string) {
 		for _, read := range r.Reads {
 			if rule := relabeled.Dropped(read.Metric); rule != relabeling.Kept && !seen[read.Metric] {
 				seen[read.Metric] = true
-				all = append(all, fmt.Sprintf("rule %d of receive_relabel_configs drops %s, which the rule %s reads", rule+1, read.Metric, r.Name))
+				all = append(all, fmt.Sprintf("rule %d of receive_relabel_configs drops %s, which the rule %s reads", rule+1, read.Metric, rules.Shorten(r.Name)))
 			}
 		}
 	}
