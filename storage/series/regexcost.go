@@ -2,6 +2,7 @@ package series
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"regexp"
 	"regexp/syntax"
@@ -68,6 +69,9 @@ func (b *RegexBudget) Bytes() int64 {
 	return int64(b.length) + int64(b.size)*InstructionBytes + b.listBytes
 }
 
+// tooLargeSize is about the number of instructions at which package syntax refuses an expression.
+const tooLargeSize = 3_000_000
+
 // RegexSize returns the approximate number of instructions to which v compiles. Alternatives of plain text use a table
 // and cost one each.
 func RegexSize(v string, limit int) int {
@@ -81,6 +85,9 @@ func RegexSize(v string, limit int) int {
 		return size
 	}
 	re, err := syntax.Parse(v, syntax.Perl|syntax.DotNL)
+	if refused, ok := errors.AsType[*syntax.Error](err); ok && refused.Code == syntax.ErrLarge {
+		return size + tooLargeSize // The error of a compilation would name no limit, and quote the whole expression.
+	}
 	if err != nil {
 		return size // It can't be compiled.
 	}
