@@ -35,6 +35,8 @@ linters:
       forbid:
         - pattern: ^synctest\.Test$
           msg: use bubble.Test of storage/storagetest
+        - pattern: \.(FormValue|PostFormValue|FormFile|ParseMultipartForm|MultipartReader|ReadForm)$
+          msg: it may write an upload to disk; use the request's URL, or form.Parse of storage/form
     govet:
       disable:
         - stdmethods # Iterators of Prometheus' kind have a Seek of their own.
@@ -61,6 +63,10 @@ linters:
       - path: _test\.go
         linters: [errcheck]
       - path: ^storage/storagetest/bubble/
+        linters: [forbidigo]
+      # The servers that tests set up get no uploads.
+      - path: _test\.go
+        text: storage/form
         linters: [forbidigo]
       # Folders of a run that is over.
       - path: ^(bench|cmd/dist)/

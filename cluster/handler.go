@@ -10,6 +10,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cluster/upgrade"
 	"github.com/barograph-db/barograph/storage/envelope"
+	"github.com/barograph-db/barograph/storage/form"
 )
 
 // manager has the methods of Cluster that the handlers use.
@@ -47,7 +48,7 @@ const changeTimeout = 15 * time.Second
 func (c *Cluster) Routes(admin bool) []Route { return routes(c, admin) }
 
 // Change returns the handler of a request that changes something. It is rejected if it comes from a page of another site,
-// or if admin is not set.
+// or if admin is not set. The function finds the parameters in the request's Form.
 func Change(admin bool, do func(context.Context, *http.Request) error) http.Handler {
 	return changeWithWarnings(admin, func(ctx context.Context, r *http.Request) ([]string, error) { return nil, do(ctx, r) })
 }
@@ -57,6 +58,11 @@ func changeWithWarnings(admin bool, do func(context.Context, *http.Request) (war
 		return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { respondError(w, errNoAdmin) })
 	}
 	return http.NewCrossOriginProtection().Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if err := form.Parse(r); err != nil {
+			respondError(w, Refusal(err))
+			return
+		}
+
 		ctx, cancel := context.WithTimeout(r.Context(), changeTimeout)
 		defer cancel()
 		warnings, err := do(ctx, r)
@@ -90,7 +96,7 @@ func Refusal(err error) error { return refusal{err} }
 // RecoverRoute returns the route of a recovery. The warnings of its response say what will be lost.
 func RecoverRoute(admin bool, do func(context.Context, RecoverOptions) (losses []string, err error)) Route {
 	return Route{"POST /api/v1/cluster/recover", changeWithWarnings(admin, func(ctx context.Context, r *http.Request) ([]string, error) {
-		return do(ctx, RecoverOptions{Reset: r.FormValue("reset_state"), Confirmed: r.FormValue("confirm") == "true"})
+		return do(ctx, RecoverOptions{Reset: r.Form.Get("reset_state"), Confirmed: r.Form.Get("confirm") == "true"})
 	})}
 }
 
@@ -101,13 +107,13 @@ func routes(m manager, admin bool) []Route {
 			envelope.Respond(w, m.Status())
 		})},
 		{"POST /api/v1/cluster/drain", change(func(ctx context.Context, r *http.Request) error {
-			return m.Drain(ctx, r.FormValue("node"))
+			return m.Drain(ctx, r.Form.Get("node"))
 		})},
 		{"POST /api/v1/cluster/undrain", change(func(ctx context.Context, r *http.Request) error {
-			return m.Undrain(ctx, r.FormValue("node"))
+			return m.Undrain(ctx, r.Form.Get("node"))
 		})},
 		{"POST /api/v1/cluster/remove", changeWithWarnings(admin, func(ctx context.Context, r *http.Request) ([]string, error) {
-			return m.Remove(ctx, r.FormValue("node"), r.FormValue("force") == "true")
+			return m.Remove(ctx, r.Form.Get("node"), r.Form.Get("force") == "true")
 		})},
 		RecoverRoute(admin, m.Recover),
 		{"GET /api/v1/cluster/regroup", http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

@@ -30,15 +30,16 @@ const changeTimeout = 15 * time.Second
 
 // Routes returns the rule API: the URLs under /config/v1/rules, as in Mimir. Groups are YAML. Changes are rejected if they
 // come from a page of another site. A request addresses the groups of its user, unless the parameter owner names others.
+// The caller must limit the bodies of requests.
 func (r *Ruler) Routes() []Route {
 	sites := http.NewCrossOriginProtection()
-	change := func(do func(ctx context.Context, owner string, req *http.Request, w http.ResponseWriter) error) http.Handler {
+	change := func(do func(ctx context.Context, owner string, req *http.Request) error) http.Handler {
 		return sites.Handler(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 			ctx, cancel := context.WithTimeout(req.Context(), changeTimeout)
 			defer cancel()
 			owner, err := ownerOf(req)
 			if err == nil {
-				err = do(ctx, owner, req, w)
+				err = do(ctx, owner, req)
 			}
 			if err != nil {
 				refuse(w, req, err)
@@ -51,7 +52,7 @@ func (r *Ruler) Routes() []Route {
 			envelope.Write(w, http.StatusAccepted, accepted)
 		}))
 	}
-	remove := change(func(ctx context.Context, owner string, req *http.Request, _ http.ResponseWriter) error {
+	remove := change(func(ctx context.Context, owner string, req *http.Request) error {
 		return r.RemoveGroup(ctx, rules.Key{Owner: owner, Namespace: req.PathValue("namespace"), Name: req.PathValue("group")})
 	})
 	return []Route{
@@ -64,9 +65,8 @@ func (r *Ruler) Routes() []Route {
 	}
 }
 
-func (r *Ruler) takeGroup(ctx context.Context, owner string, req *http.Request, w http.ResponseWriter) error {
-	most := r.settings.Load().Rules.MaxBytes
-	text, err := io.ReadAll(http.MaxBytesReader(w, req.Body, int64(most)))
+func (r *Ruler) takeGroup(ctx context.Context, owner string, req *http.Request) error {
+	text, err := io.ReadAll(req.Body)
 	if err != nil {
 		return &InvalidError{fmt.Errorf("read the group: %w", err)}
 	}
@@ -116,12 +116,9 @@ func refuse(w http.ResponseWriter, req *http.Request, err error) {
 	status := http.StatusServiceUnavailable
 	var (
 		invalid *InvalidError
-		large   *http.MaxBytesError
 		busy    *Passing
 	)
 	switch {
-	case errors.As(err, &large):
-		status = http.StatusRequestEntityTooLarge
 	case errors.As(err, &invalid):
 		status = http.StatusBadRequest
 	case errors.Is(err, errOtherOwner), errors.Is(err, errNotAdmin):

@@ -165,26 +165,41 @@ func (in *Intake) recycle(which int, b *[]byte) {
 	}
 }
 
-// readAll reads r into a lent buffer that doubles as the bytes come, straight to the expected size
-// when that is near, and never beyond most.
+// readAll reads r into a lent buffer.
 func (q *Request) readAll(which int, r io.Reader, expected, most int64) ([]byte, error) {
 	b, err := q.lend(which, min(firstBuffer, most))
 	if err != nil {
 		return nil, err
 	}
+	grow := func(size int64) (*[]byte, error) { return q.lend(which, size) }
+	return ReadAll(r, b, Growth{Expected: expected, Most: most, Grow: grow})
+}
+
+// Growth says how ReadAll enlarges its buffer.
+type Growth struct {
+	// Expected is the size that is likely to be enough, or 0. Most is the largest size to ask for.
+	Expected, Most int64
+	// Grow reserves the memory for a buffer of at least this size, and returns one with the contents of the last.
+	Grow func(size int64) (*[]byte, error)
+}
+
+// ReadAll appends all of r to a buffer, which must have some capacity. That doubles as the bytes arrive, and goes straight to the
+// expected size when that is near. ReadAll fails if the largest buffer is full.
+func ReadAll(r io.Reader, b *[]byte, g Growth) (_ []byte, err error) {
 	for {
 		if len(*b) == cap(*b) {
-			size := 2 * int64(cap(*b))
-			if expected > int64(cap(*b)) {
-				size = min(size, expected)
-			}
-			if b, err = q.lend(which, min(size, most)); err != nil {
-				return nil, err
-			}
-			if len(*b) == cap(*b) {
+			if int64(cap(*b)) >= g.Most {
 				return nil, errTooMuch
 			}
+			size := 2 * int64(cap(*b))
+			if g.Expected > int64(cap(*b)) {
+				size = min(size, g.Expected)
+			}
+			if b, err = g.Grow(min(size, g.Most)); err != nil {
+				return nil, err
+			}
 		}
+
 		n, err := r.Read((*b)[len(*b):cap(*b)])
 		*b = (*b)[:len(*b)+n]
 		switch {

@@ -12,8 +12,9 @@
 //
 // # Bounds
 //
-// A body is read in growing pieces, so that a length in a header costs nothing by itself. The
-// decoded length that a snappy block claims is checked against the limit, and against what a block
-// of its size can hold at most, before memory is taken for it. Other encodings are decoded as a
-// stream that ends with an error at the limit. A body that does not arrive in time is given up.
+// A body is read in growing pieces, so that a length in a header costs nothing by itself. ReadAll
+// does that for the routes that are not writes, too. The decoded length that a snappy block claims is
+// checked against the limit, and against what a block of its size can hold at most, before memory is
+// taken for it. Other encodings are decoded as a stream that ends with an error at the limit. A body
+// that does not arrive in time is given up.
 package intake

@@ -72,7 +72,7 @@ type Browser struct {
 
 // ServeGroups serves /api/v1/pushed_groups.
 func (b Browser) ServeGroups(w http.ResponseWriter, r *http.Request) {
-	q := browseRequest{Search: r.FormValue("search"), After: r.FormValue("after")}
+	q := browseRequest{Search: r.URL.Query().Get("search"), After: r.URL.Query().Get("after")}
 	var err error
 	if q.Limit, err = pageLimit(r, defaultPageGroups); err == nil && len(q.Search) > maxSearchBytes {
 		err = fmt.Errorf("search must not be longer than %d bytes", maxSearchBytes)
@@ -127,7 +127,7 @@ func (b Browser) ServeSeries(w http.ResponseWriter, r *http.Request) {
 	limit, err := pageLimit(r, maxPageItems)
 	var key groups.Group
 	if err == nil {
-		key, err = groups.Parse("/metrics/"+r.FormValue("path"), b.Gateway.settings.Load().UTF8Names)
+		key, err = groups.Parse("/metrics/"+r.URL.Query().Get("path"), b.Gateway.settings.Load().UTF8Names)
 	}
 	if err != nil {
 		respondError(w, http.StatusBadRequest, "bad_data", err)
@@ -164,7 +164,7 @@ func (b Browser) refuse(w http.ResponseWriter, err error) bool {
 }
 
 func pageLimit(r *http.Request, missing int) (int, error) {
-	text := r.FormValue("limit")
+	text := r.URL.Query().Get("limit")
 	if text == "" {
 		return missing, nil
 	}

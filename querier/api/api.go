@@ -105,7 +105,7 @@ func (a *API) admit(r *http.Request, flags flag) error {
 // envelope runs a handler and writes what it returns.
 func (a *API) envelope(e endpoint) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		req, err := newRequest(w, r, a.opts.MaxFormBytes)
+		req, err := newRequest(r)
 		if err != nil {
 			a.respondError(w, r, err)
 			return

@@ -187,13 +187,6 @@ func TestClientLeaves(t *testing.T) {
 	require.Eventually(t, func() bool { return gauge(t, s, "barograph_http_requests_in_flight") == 0 }, waitFor, tick)
 }
 
-func TestFormTooLarge(t *testing.T) {
-	s := serve(t, fixture(t), func(o *api.Options) { o.MaxFormBytes = 1000 })
-	resp := s.post(t, "POST", "/api/v1/query?query="+strings.Repeat("x", 2000))
-	require.Equal(t, 413, resp.StatusCode)
-	require.Contains(t, resp.body, "request body too large")
-}
-
 func TestOptionsValidate(t *testing.T) {
 	_, err := api.New(api.Options{})
 	require.ErrorContains(t, err, "no engine")

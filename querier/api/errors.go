@@ -19,7 +19,6 @@ const (
 	internal
 	notFound
 	unavailable
-	tooLarge
 	tooMany
 	forbidden // Prometheus has no errorType for this, and says "unavailable" when the admin API is off.
 )
@@ -39,7 +38,6 @@ var kinds = [...]struct {
 	internal:    {"internal", http.StatusInternalServerError},
 	notFound:    {"not_found", http.StatusNotFound},
 	unavailable: {"unavailable", http.StatusServiceUnavailable},
-	tooLarge:    {"bad_data", http.StatusRequestEntityTooLarge},
 	tooMany:     {"unavailable", http.StatusTooManyRequests},
 	forbidden:   {"unavailable", http.StatusForbidden},
 }
@@ -68,13 +66,9 @@ func badParam(name string, err error) error {
 func classify(err error) kind {
 	var (
 		f     *failure
-		large *http.MaxBytesError
 		limit *querier.LimitError
 	)
-	switch {
-	case errors.As(err, &large):
-		return tooLarge
-	case !errors.As(err, &limit) && errors.As(err, &f): // the kind of a limit is more specific
+	if !errors.As(err, &limit) && errors.As(err, &f) { // the kind of a limit is more specific
 		return f.kind
 	}
 	switch querier.KindOf(err) {
@@ -99,7 +93,7 @@ func classify(err error) kind {
 // ones and those that wrap an error of the engine.
 func visible(r *http.Request, err error) error {
 	f, own := errors.AsType[*failure](err)
-	if own && f.kind != internal && !errors.As(err, new(*querier.Error)) || classify(err) == tooLarge {
+	if own && f.kind != internal && !errors.As(err, new(*querier.Error)) {
 		return err
 	}
 	return querier.Conceal(r.Context(), err)

@@ -38,7 +38,7 @@ func (a *API) export(w http.ResponseWriter, r *http.Request) {
 }
 
 func (a *API) exportTo(w http.ResponseWriter, r *http.Request) error {
-	req, err := newRequest(w, r, a.opts.MaxFormBytes)
+	req, err := newRequest(r)
 	if err != nil {
 		return err
 	}

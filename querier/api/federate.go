@@ -30,7 +30,7 @@ func (a *API) federate(w http.ResponseWriter, r *http.Request) {
 }
 
 func (a *API) federateTo(w http.ResponseWriter, r *http.Request) error {
-	req, err := newRequest(w, r, a.opts.MaxFormBytes)
+	req, err := newRequest(r)
 	if err != nil {
 		return err
 	}

@@ -81,12 +81,7 @@ func FuzzParameters(f *testing.F) {
 	f.Fuzz(func(t *testing.T, form, accept string) {
 		r := httptest.NewRequest(http.MethodPost, "/", strings.NewReader(form))
 		r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-		const maxBytes = 1 << 10
-		req, err := newRequest(httptest.NewRecorder(), r, maxBytes)
-		if len(form) > maxBytes {
-			require.Equal(t, tooLarge, classify(err))
-			return
-		}
+		req, err := newRequest(r)
 		if err != nil {
 			require.Equal(t, badData, classify(err))
 			return

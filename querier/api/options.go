@@ -85,14 +85,10 @@ type Options struct {
 	// same as the engine's.
 	LookbackDelta time.Duration
 
-	// MaxFormBytes bounds the body of a form; default 10 MiB, as in Prometheus. A panel with several selectors of
-	// 10,000 hosts takes 3 to 5 MB once it is encoded.
-	MaxFormBytes int64
 	// MaxSelectors bounds the match[] parameters of one request, and the selectors of one exemplar
 	// query; default 1000.
 	MaxSelectors int
-	// MaxReadBytes bounds a remote-read request, before and after decompression; default 32 MiB, as
-	// Prometheus.
+	// MaxReadBytes bounds a remote-read request after decompression; default 32 MiB, as in Prometheus.
 	MaxReadBytes int
 	// MaxReadSelectors bounds the queries and their matchers in one remote-read request; default
 	// 10,000.
@@ -141,7 +137,6 @@ type Admin struct {
 // EnsureDefaults replaces zero values.
 func (o *Options) EnsureDefaults() {
 	setDefault(&o.LookbackDelta, 5*time.Minute)
-	setDefault(&o.MaxFormBytes, 10<<20)
 	setDefault(&o.MaxSelectors, 1000)
 	setDefault(&o.MaxReadBytes, 32<<20)
 	setDefault(&o.MaxReadSelectors, 10_000)
@@ -177,7 +172,7 @@ func (o *Options) Validate() error {
 	switch {
 	case o.Engine == nil:
 		return errors.New("no engine is given")
-	case o.LookbackDelta < 0, o.MaxFormBytes < 0, o.MaxSelectors < 0, o.MaxReadBytes < 0, o.MaxReadSelectors < 0,
+	case o.LookbackDelta < 0, o.MaxSelectors < 0, o.MaxReadBytes < 0, o.MaxReadSelectors < 0,
 		o.MaxReadSamples < 0, o.MaxReadFrameBytes < 0, o.MaxReads < 0:
 		return errors.New("a limit of the query API is negative")
 	}

@@ -48,7 +48,7 @@ func (a *API) turn(ctx context.Context) (done func(), err error) {
 }
 
 func (a *API) readInTurn(w http.ResponseWriter, r *http.Request) error {
-	body, err := readBody(w, r, a.opts.MaxReadBytes)
+	body, err := readBody(r)
 	if err != nil {
 		return err
 	}

@@ -230,7 +230,6 @@ func TestReadRefused(t *testing.T) {
 		"empty":    {s.readRaw(t, nil), "snappy"},
 		"garbage":  {s.readRaw(t, []byte("\x05garbage")), "snappy"},
 		"bomb":     {s.readRaw(t, binary.AppendUvarint(nil, 1<<32-1)), "snappy: decoded length 4294967295 exceeds limit 10000"},
-		"long":     {s.readRaw(t, make([]byte, 10_001)), "request body too large"},
 		"protobuf": {s.readRaw(t, snappy.Encode(nil, []byte{0x0a, 0xff, 0xff, 0xff, 0xff, 0x0f})), "EOF"},
 		"many":     {s.read(t, many), "more than 10 queries and matchers in a request"},
 		"type":     {s.read(t, &prompb.ReadRequest{AcceptedResponseTypes: []prompb.ReadRequest_ResponseType{99}}), "none of the requested response types"},
@@ -239,7 +238,7 @@ func TestReadRefused(t *testing.T) {
 		"samples":  {s.read(t, &prompb.ReadRequest{Queries: []*prompb.Query{readQuery(0, 1e6, equal("__name__", "requests_total"))}}), "exceeded sample limit (3)"},
 		"streamed": {s.read(t, &prompb.ReadRequest{AcceptedResponseTypes: streamed, Queries: []*prompb.Query{readQuery(0, 0, &prompb.LabelMatcher{Type: 99})}}), "unknown matcher type 99"},
 	} {
-		require.Equal(t, map[bool]int{true: 413, false: 400}[name == "long"], c.resp.StatusCode, name)
+		require.Equal(t, 400, c.resp.StatusCode, name)
 		require.Contains(t, c.resp.body, c.text, name)
 		require.Equal(t, "text/plain; charset=utf-8", c.resp.Header.Get("Content-Type"))
 	}

@@ -18,13 +18,13 @@ import (
 
 // readLimits bound a remote-read request.
 type readLimits struct {
-	bytes     int // compressed, and decompressed
+	bytes     int // decompressed
 	selectors int // queries and matchers together
 }
 
 // readBody returns the compressed request.
-func readBody(w http.ResponseWriter, r *http.Request, limit int) ([]byte, error) {
-	body, err := io.ReadAll(&accountedBody{ReadCloser: http.MaxBytesReader(w, r.Body, int64(limit)), account: querier.AccountOf(r.Context())})
+func readBody(r *http.Request) ([]byte, error) {
+	body, err := io.ReadAll(&accountedBody{ReadCloser: r.Body, account: querier.AccountOf(r.Context())})
 	if err != nil {
 		return nil, failf(badData, "read request: %w", err)
 	}

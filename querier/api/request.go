@@ -16,6 +16,7 @@ import (
 	"github.com/prometheus/prometheus/model/timestamp"
 
 	"github.com/barograph-db/barograph/querier"
+	"github.com/barograph-db/barograph/storage/form"
 )
 
 // The earliest and the latest time. Clients send these exact strings for "everything", although they lie beyond the
@@ -37,19 +38,12 @@ type request struct {
 	form url.Values
 }
 
-// newRequest reads the parameters, from at most maxBytes of body.
-func newRequest(w http.ResponseWriter, r *http.Request, maxBytes int64) (request, error) {
+// newRequest reads the parameters. The table of routes has limited the body.
+func newRequest(r *http.Request) (request, error) {
 	if r.Body != nil {
-		r.Body = &accountedBody{ReadCloser: http.MaxBytesReader(w, r.Body, maxBytes), account: querier.AccountOf(r.Context()), free: freeFormBytes}
+		r.Body = &accountedBody{ReadCloser: r.Body, account: querier.AccountOf(r.Context()), free: freeFormBytes}
 	}
-	err := r.ParseForm()
-	if err == nil {
-		// The limit for memory is never reached, so that no part of a form is written to a file.
-		if err = r.ParseMultipartForm(maxBytes + 1); errors.Is(err, http.ErrNotMultipart) {
-			err = nil
-		}
-	}
-	if err != nil {
+	if err := form.Parse(r); err != nil {
 		return request{}, failf(badData, "error parsing form values: %w", err)
 	}
 	return request{Request: r, form: r.Form}, nil

@@ -25,7 +25,6 @@ const (
 const (
 	flagIncomplete = 1
 
-	maxRequest  = 8 << 20 // bytes; larger than the matchers of the longest query
 	maxFrame    = 1 << 20 // bytes; larger than any message of package wire
 	maxMessages = 1 << 16 // in a request; far more than the longest one is split into
 	maxName     = 1 << 10 // bytes of a region's name or a label

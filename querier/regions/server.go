@@ -23,7 +23,7 @@ const (
 	sendTimeout = time.Minute
 )
 
-// ServeHTTP answers another region, from the nodes of this one only.
+// ServeHTTP answers another region, from the nodes of this one only. The caller must limit the body of the request.
 func (r *Regions) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	if scope.Of(req.Context()) != nil {
 		http.Error(w, "a user with a scope may not query on behalf of another region", http.StatusForbidden)
@@ -31,7 +31,7 @@ func (r *Regions) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	}
 	ctx, account := r.opts.Engine.Account(req.Context())
 	defer account.Close()
-	body, err := io.ReadAll(accounted{http.MaxBytesReader(w, req.Body, maxRequest), account})
+	body, err := io.ReadAll(accounted{req.Body, account})
 	var q *wireRequest
 	if err == nil {
 		q, err = decodeRequest(body)

@@ -60,7 +60,7 @@ func failf(status int, format string, args ...any) error {
 
 func invalidf(format string, args ...any) error { return failf(http.StatusBadRequest, format, args...) }
 
-// Routes returns API v2 of Alertmanager, and the additions for the web UI.
+// Routes returns API v2 of Alertmanager, and the additions for the web UI. The caller must limit the bodies of requests.
 func (a *Alertmanager) Routes() (routes []ruler.Route) {
 	for pattern, serve := range map[string]func(*request) (any, error){
 		"GET /api/v2/status":            a.getStatus,
@@ -144,27 +144,18 @@ func (l list[T]) stream(w *bufio.Writer) {
 	_ = w.WriteByte(']')
 }
 
-// body reads the body of a request, and reserves some bytes of memory for each of its bytes.
-func (r *request) body(limit, perByte int64) (text []byte, _ error) {
-	for piece := make([]byte, 32<<10); ; {
-		n, err := r.Body.Read(piece)
-		if int64(len(text)+n) > limit || r.ContentLength > limit {
-			return nil, failf(http.StatusRequestEntityTooLarge, "the request is larger than the limit of %d KiB", limit>>10)
-		}
-		if err := r.take(perByte * int64(n)); err != nil {
-			return nil, err
-		}
-		if text = append(text, piece[:n]...); errors.Is(err, io.EOF) {
-			return text, nil
-		} else if err != nil {
-			return nil, invalidf("read the request: %w", err)
-		}
+// body reads the body of a request, and reserves so many bytes of the memory for queries for each of its bytes.
+func (r *request) body(perByte int64) ([]byte, error) {
+	text, err := io.ReadAll(r.Body)
+	if err != nil {
+		return nil, invalidf("read the request: %w", err)
 	}
+	return text, r.take(perByte * int64(len(text)))
 }
 
 // decode reads a small JSON body.
 func (r *request) decode(out any) error {
-	text, err := r.body(maxSilenceBytes, 64)
+	text, err := r.body(64)
 	if err != nil {
 		return err
 	}

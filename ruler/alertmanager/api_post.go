@@ -18,7 +18,6 @@ import (
 
 // The limits of posted alerts.
 const (
-	maxPostBytes  = 16 << 20
 	maxPostAlerts = 1 << 16
 	maxAlertBytes = 64 << 10
 )
@@ -40,7 +39,7 @@ type posting struct {
 
 // postAlerts stores the valid alerts of a request, and reports the first of the others, as Alertmanager does.
 func (a *Alertmanager) postAlerts(r *request) (any, error) {
-	text, err := r.body(maxPostBytes, 3)
+	text, err := r.body(3)
 	if err == nil {
 		err = r.take(16 * min(int64(len(text)), state.BatchBytes))
 	}

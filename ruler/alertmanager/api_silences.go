@@ -18,12 +18,8 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-const (
-	// maxSilenceBytes is the maximum size of a request with a silence.
-	maxSilenceBytes = 256 << 10
-	// acknowledgementLifetime is longer than any alert.
-	acknowledgementLifetime = 10 * 365 * 24 * time.Hour
-)
+// acknowledgementLifetime is longer than any alert.
+const acknowledgementLifetime = 10 * 365 * 24 * time.Hour
 
 type shownMatcher struct {
 	Name    string `json:"name"`

@@ -45,10 +45,7 @@ func classify(err error) *refusal {
 	if r, ok := errors.AsType[*refusal](err); ok {
 		return r
 	}
-	_, large := errors.AsType[*http.MaxBytesError](err)
 	switch {
-	case large:
-		return &refusal{err, http.StatusRequestEntityTooLarge, "bad_data", invalid}
 	case errors.Is(err, context.Canceled):
 		return &refusal{err, http.StatusServiceUnavailable, "canceled", canceled}
 	case errors.Is(err, panics.Err):

@@ -13,6 +13,7 @@ import (
 
 	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/envelope"
+	"github.com/barograph-db/barograph/storage/form"
 	"github.com/barograph-db/barograph/storage/panics"
 	"github.com/barograph-db/barograph/storage/scope"
 )
@@ -24,7 +25,7 @@ const (
 	writeTimeout = time.Minute
 )
 
-// Handler serves backtests. It is safe for concurrent use.
+// Handler serves backtests. It is safe for concurrent use. The caller must limit the bodies of requests.
 //
 // An invalid request gets the usual error of the HTTP API. Otherwise the response has one JSON object per line: some with the
 // status "running", and a last one with the status "success" or "error".
@@ -108,11 +109,6 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 }
 
 func (h *Handler) serve(out *stream, req *http.Request) (outcome string, err error) {
-	if err := req.ParseForm(); errors.As(err, new(*http.MaxBytesError)) {
-		return "", err
-	} else if err != nil {
-		return "", badData("parse the parameters: %w", err)
-	}
 	release, err := h.admit(scope.UserOf(req.Context()))
 	if err != nil {
 		return "", err
@@ -120,6 +116,9 @@ func (h *Handler) serve(out *stream, req *http.Request) (outcome string, err err
 	defer release()
 	defer panics.Recover(panics.LogTo(req.Context(), h.opts.Logger, "path", req.URL.Path), &err)
 
+	if err := form.Parse(req); err != nil {
+		return "", badData("parse the parameters: %w", err)
+	}
 	p, err := newPlan(req.Context(), h.opts.Ruler, req.Form, h.opts.Clock.Now())
 	if err != nil {
 		return "", err

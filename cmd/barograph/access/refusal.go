@@ -50,10 +50,13 @@ var errorKinds = map[int]struct {
 	errorType string
 	code      uint64
 }{
-	http.StatusBadRequest:         {"bad_data", 3},
-	http.StatusUnauthorized:       {"unauthorized", 16},
-	http.StatusForbidden:          {"forbidden", 7},
-	http.StatusServiceUnavailable: {"unavailable", 14},
+	http.StatusBadRequest:            {"bad_data", 3},
+	http.StatusUnauthorized:          {"unauthorized", 16},
+	http.StatusForbidden:             {"forbidden", 7},
+	http.StatusRequestTimeout:        {"timeout", 4},
+	http.StatusRequestEntityTooLarge: {"bad_data", 8},
+	http.StatusTooManyRequests:       {"unavailable", 14},
+	http.StatusServiceUnavailable:    {"unavailable", 14},
 }
 
 // refusal is the response to a request that may not be served. Its text never contains credentials.
@@ -81,22 +84,39 @@ func (f *refusal) write(w http.ResponseWriter, r *http.Request, format format) {
 		w.Header().Add("WWW-Authenticate", `Bearer realm="Barograph"`)
 	case http.StatusForbidden: // As in RFC 6750. Another site tells this from the refusal of a proxy.
 		w.Header().Add("WWW-Authenticate", `Bearer realm="Barograph", error="insufficient_scope"`)
-	case http.StatusServiceUnavailable:
+	}
+	writeError(w, r, format, status, f.text)
+}
+
+// Refuse responds with an error, in the format that the route's handler has for its own.
+func (r *Route) Refuse(w http.ResponseWriter, req *http.Request, status int, text string) {
+	format := r.format
+	if strings.Contains(r.Pattern, " /api/v2/") {
+		format = jsonString
+	}
+	writeError(w, req, format, status, text)
+}
+
+func writeError(w http.ResponseWriter, r *http.Request, format format, status int, text string) {
+	if status == http.StatusServiceUnavailable || status == http.StatusTooManyRequests {
 		w.Header().Set("Retry-After", "5")
 	}
+
 	kind := errorKinds[status]
 	switch {
 	case format == jsonEnvelope:
-		envelope.Write(w, status, envelope.Sorted(envelope.Failure(kind.errorType, f.text)))
+		envelope.Write(w, status, envelope.Sorted(envelope.Failure(kind.errorType, text)))
+	case format == jsonString:
+		envelope.Write(w, status, text)
 	case format == otlp && strings.HasPrefix(r.Header.Get("Content-Type"), "application/json"):
-		envelope.Write(w, status, map[string]any{"code": kind.code, "message": f.text})
+		envelope.Write(w, status, map[string]any{"code": kind.code, "message": text})
 	case format == otlp: // A google.rpc.Status.
 		body := protowire.AppendVarint(protowire.AppendTag(nil, 1, protowire.VarintType), kind.code)
-		body = protowire.AppendString(protowire.AppendTag(body, 2, protowire.BytesType), f.text)
+		body = protowire.AppendString(protowire.AppendTag(body, 2, protowire.BytesType), text)
 		w.Header().Set("Content-Type", "application/x-protobuf")
 		w.WriteHeader(status)
 		_, _ = w.Write(body) // An error means that the client has closed the connection.
 	default:
-		http.Error(w, f.text, status)
+		http.Error(w, text, status)
 	}
 }

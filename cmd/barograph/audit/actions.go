@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/barograph-db/barograph/storage/excerpt"
+	"github.com/barograph-db/barograph/storage/form"
 )
 
 // action describes the records of a route.
@@ -114,9 +115,9 @@ func (a *action) subject(x *exchange, b bounds) (attrs []slog.Attr) {
 	if len(a.params) == 0 {
 		return attrs
 	}
-	form := parseForm(r, x.body.kept)
+	params := parseForm(r, x.body.kept)
 	for _, param := range a.params {
-		values := form[param]
+		values := params[param]
 		name, isList := strings.CutSuffix(param, "[]")
 		switch {
 		case len(values) == 0:
@@ -139,8 +140,7 @@ func (a *action) subject(x *exchange, b bounds) (attrs []slog.Attr) {
 // parseForm returns the parameters in the same order of precedence in which the handler saw them.
 func parseForm(r *http.Request, body []byte) url.Values {
 	again := &http.Request{Method: r.Method, URL: r.URL, Header: r.Header, Body: io.NopCloser(bytes.NewReader(body))}
-	// The memory limit is never reached, so no file is written. Reporting a malformed form is up to the handler.
-	_ = again.ParseMultipartForm(maxRequestBytes + 1)
+	_ = form.Parse(again) // Reporting a malformed form is up to the handler.
 	return again.Form
 }
 

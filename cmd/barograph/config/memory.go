@@ -105,6 +105,9 @@ func (m Memory) LimitWrites(o *limit.Options) {
 	}
 }
 
+// RequestBytes returns the memory for the heads of requests. The bodies of those that are not writes have as much.
+func (m Memory) RequestBytes() int64 { return max(m.share(16, 512<<20), 16<<20) }
+
 // LimitHA sets the memory for requests of HA replicas that are not elected, if it is not set.
 func (m Memory) LimitHA(s *dedup.Settings) { setDefault(&s.KeepBytes, m.share(32, 256<<20)) }
 

@@ -65,12 +65,12 @@ func (s *stack) openAlertmanager(c *scope) error {
 		RoleChanged:  func() bool { return errors.Is(context.Cause(c.shutdown), ErrRestart) },
 		Account: func(ctx context.Context, alerts bool) (func(int64) error, func()) {
 			_, account := s.engine.Account(querier.AskedBy(ctx, querier.Asker{Rule: alerts}))
-			return func(n int64) error { return limitError(account.Take(n, "alerts and silences")) }, account.Close
+			return func(n int64) error { return requestLimitError(account.Take(n, "alerts and silences"), "the request") }, account.Close
 		},
 		Alarms: s.monitor.Alarms, Audit: audit.Describe, Pair: pair, Filling: func() bool { return s.site.Load().FillsGaps() },
 	})
 	for _, api := range s.alertmanager.Routes() {
-		s.routes = append(s.routes, route{api.Pattern, s.limitBody(api.Handler)})
+		s.routes = append(s.routes, route{api.Pattern, api.Handler})
 	}
 	return nil
 }

@@ -20,9 +20,9 @@ import (
 // backtestRoute returns the route that evaluates alerting rules over the past. A standby has it too.
 func (s *stack) backtestRoute(r *ruler.Ruler) route {
 	h := backtest.New(backtest.Options{Ruler: r, Query: s.backtestQuery, Clock: s.clock, Logger: s.logger, Registerer: s.registry})
-	return route{"POST /api/v1/rules/backtest", s.limitBody(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+	return route{"POST /api/v1/rules/backtest", http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		h.ServeHTTP(w, req.WithContext(querier.AskedBy(req.Context(), api.AskerOf(req))))
-	}))}
+	})}
 }
 
 // rangeEngine evaluates instant and range queries, over this cluster or over all regions.

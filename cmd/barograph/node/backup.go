@@ -11,6 +11,7 @@ import (
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/ingest/feed/backup"
 	"github.com/barograph-db/barograph/ingest/feed/standby/site"
+	"github.com/barograph-db/barograph/storage/form"
 )
 
 var (
@@ -60,7 +61,10 @@ func (s *stack) runBackup(c *scope) error {
 
 func (s *stack) serveBackup(w http.ResponseWriter, r *http.Request) {
 	cluster.Task(s.cfg.Web.EnableAdminAPI, func(ctx context.Context) (any, error) {
-		return s.backUpNow(ctx, backup.Request{ResolveFork: r.FormValue("resolve_fork") == "true", StartOver: r.FormValue("start_over") == "true"})
+		if err := form.Parse(r); err != nil {
+			return nil, cluster.Refusal(err)
+		}
+		return s.backUpNow(ctx, backup.Request{ResolveFork: r.Form.Get("resolve_fork") == "true", StartOver: r.Form.Get("start_over") == "true"})
 	}).ServeHTTP(w, r)
 }
 

@@ -68,7 +68,7 @@ func (s *stack) openRetention(*scope) error {
 	s.watchConfig(func(f *config.File) { k.Set(f.RetentionRules()) })
 	s.monitor.WatchRetention(k.Status)
 	for _, r := range k.Routes(s.cfg.Web.EnableAdminAPI) {
-		s.routes = append(s.routes, route{r.Pattern, s.limitBody(r.Handler)})
+		s.routes = append(s.routes, route{r.Pattern, r.Handler})
 	}
 	s.background = append(s.background, k.Run)
 	return nil

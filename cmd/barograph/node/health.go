@@ -31,7 +31,7 @@ func (n *Node) ready(w http.ResponseWriter, r *http.Request) {
 	case problems.Stopping:
 		server.Unavailable(w, "stopping", "Barograph is stopping.")
 	default:
-		if n.fitness.Withdrawn() && r.FormValue("caught_up") != "true" {
+		if n.fitness.Withdrawn() && r.URL.Query().Get("caught_up") != "true" {
 			const general = "Barograph has left its work to other nodes"
 			server.Unavailable(w, "unfit", explain(general+".", fmt.Sprintf("%s, because %s.", general, n.fitness.Own())))
 			return
@@ -46,7 +46,7 @@ func (n *Node) ready(w http.ResponseWriter, r *http.Request) {
 		if lacks != "" {
 			lacks = explain("Do not stop or replace another node yet.", lacks)
 		}
-		if lacks != "" && r.FormValue("whole") == "true" {
+		if lacks != "" && r.URL.Query().Get("whole") == "true" {
 			server.Unavailable(w, "starting", lacks)
 			return
 		}
@@ -54,7 +54,7 @@ func (n *Node) ready(w http.ResponseWriter, r *http.Request) {
 		// If all disks are full, no node can catch up, and none would pass its startup probe. Other faults pass by themselves, and
 		// Kubernetes does not repeat that probe afterwards.
 		canCatchUp := n.fitness.Own() != fitness.Full
-		if c := n.cluster(); c != nil && canCatchUp && r.FormValue("caught_up") == "true" {
+		if c := n.cluster(); c != nil && canCatchUp && r.URL.Query().Get("caught_up") == "true" {
 			if why := c.CatchingUp(); why != "" {
 				server.Unavailable(w, "starting", explain("Barograph is catching up.", "Barograph is catching up: "+why+"."))
 				return
@@ -70,7 +70,7 @@ func (n *Node) ready(w http.ResponseWriter, r *http.Request) {
 // failsConnected reports whether a check has connected=true, and the node can write to no shard.
 func (n *Node) failsConnected(r *http.Request) bool {
 	c := n.cluster()
-	return c != nil && r.FormValue("connected") == "true" && !c.Connected()
+	return c != nil && r.URL.Query().Get("connected") == "true" && !c.Connected()
 }
 
 // unlessWithdrawn makes another readiness check fail while the node is withdrawn.

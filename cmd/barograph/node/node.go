@@ -72,6 +72,8 @@ type Node struct {
 	listeners     []net.Listener
 	grpcListeners []net.Listener // of OTLP
 	drain         *server.Drain  // how long a stop still waits for requests
+	heads         *server.Budget
+	bodies        *server.Bodies
 	started       time.Time
 	// maxConnections is the limit of each HTTP server.
 	maxConnections int
@@ -199,6 +201,8 @@ func newNode(cfg Config, all registry) (_ *Node, err error) {
 		return nil, err
 	}
 	n.drain = server.NewDrain(time.Duration(n.options.Web.DrainTimeout))
+	n.heads = server.NewHeadBudget(n.memory.RequestBytes(), n.metrics.http)
+	n.bodies = server.NewBodies(n.memory.RequestBytes(), time.Duration(n.options.Web.BodyTimeout), n.metrics.http)
 	n.external = n.externalURL()
 	n.logs = n.newLogs()
 	n.monitor = problems.NewMonitor(problems.Options{
@@ -336,7 +340,7 @@ func (n *Node) instance() string {
 
 // newServer returns a server with the node's web configuration.
 func (n *Node) newServer(listeners []net.Listener, h http.Handler, grpc bool) *server.Server {
-	opts := server.Options{GRPC: grpc, Drain: n.drain, Web: n.options.Web, WebConfig: n.web, Metrics: n.metrics.http, Logger: n.logger}
+	opts := server.Options{GRPC: grpc, Drain: n.drain, Web: n.options.Web, WebConfig: n.web, Heads: n.heads, Metrics: n.metrics.http, Logger: n.logger}
 	opts.Web.MaxConnections = n.maxConnections
 	return server.New(listeners, n.shedConnections(h), opts)
 }

@@ -19,7 +19,7 @@ var openAPI string
 func (n *Node) serveOpenAPI(w http.ResponseWriter, r *http.Request) {
 	text := strings.Replace(openAPI, "version: VERSION", "version: "+strconv.Quote(version.Version), 1)
 	text = strings.Replace(text, "url: URL", "url: "+strconv.Quote(strings.TrimSuffix(n.external.String(), "/")), 1)
-	if v := r.FormValue("openapi_version"); v == "3.2" || v == "3.2.0" {
+	if v := r.URL.Query().Get("openapi_version"); v == "3.2" || v == "3.2.0" {
 		text = strings.Replace(text, "openapi: 3.1.0", "openapi: 3.2.0", 1)
 	}
 	w.Header().Set("Content-Type", "application/yaml; charset=utf-8")

@@ -114,12 +114,12 @@ func (s *stack) roleRoutes(shutdown context.Context) []route {
 	}
 
 	promote := change(func(ctx context.Context, r *http.Request) error {
-		force := r.FormValue("force") == "true"
+		force := r.Form.Get("force") == "true"
 		if err := s.checkRestart(force); err != nil {
 			return cluster.Refusal(err)
 		}
-		err := own.Promote(ctx, site.PromoteOptions{Force: force, Now: r.FormValue("now") == "true"})
-		if err != nil || r.FormValue("wait") == "false" {
+		err := own.Promote(ctx, site.PromoteOptions{Force: force, Now: r.Form.Get("now") == "true"})
+		if err != nil || r.Form.Get("wait") == "false" {
 			return err
 		}
 		ctx, cancel := context.WithCancel(r.Context()) // Catching up has no time limit.

@@ -157,8 +157,9 @@ func BenchmarkPushRequest(b *testing.B) {
 	require.NoError(b, err)
 	web := config.Web{IdleTimeout: config.Duration(time.Minute), HeaderTimeout: config.Duration(time.Minute), DrainTimeout: config.Duration(time.Minute)}
 	web.MaxConnections = together
+	metrics := server.NewMetrics(nil)
 	s := server.New([]net.Listener{l}, newMux([]route{{"PUT /metrics/{group...}", take}}),
-		server.Options{Web: web, Metrics: server.NewMetrics(nil), Logger: slog.New(slog.DiscardHandler)})
+		server.Options{Web: web, Heads: server.NewHeadBudget(config.Memory(0).RequestBytes(), metrics), Metrics: metrics, Logger: slog.New(slog.DiscardHandler)})
 	done := make(chan struct{})
 	go func() {
 		defer close(done)

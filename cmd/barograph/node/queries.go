@@ -51,7 +51,7 @@ func (s *stack) openQueryPath(c *scope) (err error) {
 		return err
 	}
 	for _, r := range queries.Routes() {
-		s.routes = append(s.routes, route{r.Method + " " + r.Path, s.limitBody(r.Handler)})
+		s.routes = append(s.routes, route{r.Method + " " + r.Path, r.Handler})
 	}
 	return nil
 }

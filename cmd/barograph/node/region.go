@@ -34,7 +34,7 @@ func (s *stack) openRegions() func(names string, incomplete bool) (api.Regions, 
 	s.regions = r
 	s.watchConfig(func(f *config.File) { r.Set(f.RegionLabel(), s.regionsOf(f)) })
 	s.background = append(s.background, r.Run)
-	s.routes = append(s.routes, route{"POST " + regions.Path, s.limitBody(r)})
+	s.routes = append(s.routes, route{"POST " + regions.Path, r})
 	return func(names string, incomplete bool) (api.Regions, error) {
 		q, err := r.Ask(names, incomplete)
 		if q == nil {

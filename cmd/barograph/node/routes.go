@@ -5,7 +5,6 @@ import (
 	"net/http/pprof"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
@@ -49,7 +48,7 @@ func (n *Node) earlyRoutes() []route {
 		{"GET /debug/pprof/cmdline", f(pprof.Cmdline)},
 		{"GET /debug/pprof/profile", f(pprof.Profile)},
 		{"GET /debug/pprof/symbol", f(pprof.Symbol)},
-		{"POST /debug/pprof/symbol", http.MaxBytesHandler(f(pprof.Symbol), server.MaxURLBytes)},
+		{"POST /debug/pprof/symbol", f(pprof.Symbol)},
 		{"GET /debug/pprof/trace", f(pprof.Trace)},
 		{"GET " + page.Files, n.page},
 	}
@@ -119,14 +118,14 @@ func newMux(routes []route) *mux {
 	return m
 }
 
-// newMux serves the routes of a port to the users who may call them. It refuses to pages of other sites whatever may change
-// something.
+// newMux serves the routes of a port to the users who may call them, with the bodies that they may have. It refuses to pages of
+// other sites whatever may change something.
 func (n *Node) newMux(port access.Port, routes []route) *mux {
 	sites := http.NewCrossOriginProtection()
 	protected := make([]route, len(routes))
 	for i, r := range routes {
-		h := r.handler
 		listed, _ := access.Lookup(port, r.pattern)
+		h := n.limitBody(listed, r.handler)
 		if listed.Effect != access.Reads {
 			h = sites.Handler(h)
 		}
@@ -174,9 +173,4 @@ func (n *Node) prefixed(serve http.Handler) http.Handler {
 		}
 		serve.ServeHTTP(w, r)
 	})
-}
-
-// limitBody limits the time in which h may read the body of a request.
-func (n *Node) limitBody(h http.Handler) http.Handler {
-	return server.BodyDeadline(time.Duration(n.options.Web.BodyTimeout), h)
 }

@@ -25,12 +25,14 @@ func ruleAccounts(engine *querier.Engine) func(context.Context) (rules.Account, 
 }
 
 // Take implements rules.Account.
-func (a ruleAccount) Take(n int64) error { return limitError(a.account.Take(n, "the rule group")) }
+func (a ruleAccount) Take(n int64) error {
+	return requestLimitError(a.account.Take(n, "the rule group"), "the rule group")
+}
 
 // CheckExpr implements rules.Account.
 func (a ruleAccount) CheckExpr(expr string) error {
 	_, err := a.engine.ParseExpr(a.ctx, expr)
-	return limitError(err)
+	return requestLimitError(err, "the rule group")
 }
 
 // ruleMemory counts the labels and annotations of an evaluation or a backtest as the memory of one query.
@@ -55,4 +57,12 @@ func limitError(err error) error {
 		return &ruler.Passing{Err: err}
 	}
 	return err
+}
+
+// requestLimitError is limitError for a request that is not a query, although it has the memory limit of one. subject names it.
+func requestLimitError(err error, subject string) error {
+	if limit, ok := errors.AsType[*querier.LimitError](err); ok && limit.Key == "query.max_query_bytes" {
+		limit.Text = subject + " needs more memory than one request may use"
+	}
+	return limitError(err)
 }

@@ -70,7 +70,7 @@ func (s *stack) openRules(*scope) (err error) {
 		return err
 	}
 	for _, api := range r.Routes() {
-		s.routes = append(s.routes, route{api.Pattern, s.limitBody(api.Handler)})
+		s.routes = append(s.routes, route{api.Pattern, api.Handler})
 	}
 	s.routes = append(s.routes, s.backtestRoute(r.Ruler))
 	s.ruling.Store(r)

@@ -276,7 +276,7 @@ func TestRuleAPI(t *testing.T) {
 	}{
 		{http.MethodPost, "/team", "name: bad\nrules: [{record: ours, expr: 'sum('}]", 400, "parse error"},
 		{http.MethodPost, "/team", "nam: bad\n", 400, `unknown key "nam"`},
-		{http.MethodPost, "/team", strings.Repeat("#", 5<<20), 413, "too large"},
+		{http.MethodPost, "/team", strings.Repeat("#", 5<<20), 413, "the limit is 4194304"},
 		{http.MethodPost, "/%2Fa", group, 400, "namespace"},
 		{http.MethodPost, "/" + strings.Repeat("a", 300), group, 400, "namespace"},
 		{http.MethodDelete, "/team/nothing", "", 404, "group does not exist"},

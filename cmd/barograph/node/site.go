@@ -51,7 +51,7 @@ func (s *stack) openSite(*scope) error {
 
 		Configuration: s.siteDigests, CheckNode: s.checkAsPrimary, Logger: s.logger,
 	})
-	s.routes = append(s.routes, route{"POST " + site.Path, s.limitBody(own)})
+	s.routes = append(s.routes, route{"POST " + site.Path, own})
 	s.site.Store(own)
 	return nil
 }

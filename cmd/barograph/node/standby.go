@@ -71,16 +71,16 @@ func (s *stack) replicationRoute() route {
 	})
 	if !s.duties.Mirrors {
 		s.source = changes
-		return route{pattern, s.limitBody(changes)}
+		return route{pattern, changes}
 	}
 
-	return route{pattern, s.limitBody(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	return route{pattern, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get(source.TakeoverHeader) == "" || !s.site.Load().ServesSuccessor() {
 			http.Error(w, "this node belongs to a standby of the region, and a standby can't be followed", http.StatusConflict)
 			return
 		}
 		changes.ServeHTTP(w, r)
-	}))}
+	})}
 }
 
 // poller polls the storage of this node for the shards that it would be read for.

@@ -15,6 +15,7 @@ import (
 	"github.com/barograph-db/barograph/storage/backoff"
 	"github.com/barograph-db/barograph/storage/envelope"
 	"github.com/barograph-db/barograph/storage/expiry"
+	"github.com/barograph-db/barograph/storage/form"
 )
 
 // The paths of the API.
@@ -25,8 +26,6 @@ const (
 )
 
 const (
-	// maxFormBytes has room for expiry.MaxBytes in which each byte is escaped.
-	maxFormBytes = 4 * expiry.MaxBytes
 	// confirmAttempts is how often a confirmation is tried, since the leader may commit a record at the same time.
 	confirmAttempts = 3
 	pollInterval    = 20 * time.Millisecond
@@ -42,16 +41,16 @@ func (k *Keeper) Routes(admin bool) []cluster.Route {
 }
 
 func withForm(enabled bool, serve func(context.Context, *http.Request) (any, error)) http.Handler {
-	return http.MaxBytesHandler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		cluster.Task(enabled, func(ctx context.Context) (any, error) {
-			if err := r.ParseForm(); err != nil {
+			if err := form.Parse(r); err != nil {
 				return nil, cluster.Refusal(err)
 			}
 			ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 			defer cancel()
 			return serve(ctx, r)
 		}).ServeHTTP(w, r)
-	}), maxFormBytes)
+	})
 }
 
 func (k *Keeper) servePreview(ctx context.Context, r *http.Request) (any, error) {
@@ -102,7 +101,7 @@ func (k *Keeper) parse(ctx context.Context, selectors, keeps []string) (expiry.R
 
 // serveConfirm responds when the rules are in force on this node. Confirming those in force again does nothing.
 func (k *Keeper) serveConfirm(ctx context.Context, r *http.Request) (any, error) {
-	id := r.FormValue("id")
+	id := r.Form.Get("id")
 	for failures := 0; ; {
 		switch now := k.opts.State.record(); {
 		case now.History.Current().Rules.ID() != id:

@@ -3,7 +3,7 @@ package server
 import "net/http"
 
 // secure adds headers that keep browsers from using this server against its user, unless the web configuration file has set the same
-// header to something else. It refuses requests whose headers are too large.
+// header to something else.
 func secure(h http.Handler) http.Handler {
 	const policy = "default-src 'self'; base-uri 'none'; form-action 'self'; object-src 'none'"
 	// Browsers would heed frame-ancestors rather than an X-Frame-Options of the file.
@@ -33,20 +33,6 @@ func secure(h http.Handler) http.Handler {
 		if r.Method != http.MethodPut { // Browsers never show the answer to a PUT as a page, and most pushes are one.
 			add(w.Header())
 		}
-		if headerBytes(r.Header) > maxHeaderBytes {
-			http.Error(w, http.StatusText(http.StatusRequestHeaderFieldsTooLarge), http.StatusRequestHeaderFieldsTooLarge)
-			return
-		}
 		h.ServeHTTP(w, r)
 	})
-}
-
-// headerBytes is how many bytes the fields took, as lines.
-func headerBytes(h http.Header) (n int) {
-	for name, values := range h {
-		for _, v := range values {
-			n += len(name) + len(v) + len(": \r\n")
-		}
-	}
-	return n
 }

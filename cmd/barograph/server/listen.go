@@ -90,6 +90,9 @@ type limitedConn struct {
 	once  sync.Once
 }
 
+// CloseWrite ends the sending side of the connection.
+func (c *limitedConn) CloseWrite() error { return closeWrite(c.Conn) }
+
 // Close closes the connection.
 func (c *limitedConn) Close() error {
 	err := c.Conn.Close()

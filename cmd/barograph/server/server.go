@@ -14,12 +14,14 @@ import (
 	"github.com/barograph-db/barograph/cmd/barograph/webconfig"
 )
 
+// The settings of HTTP/2.
 const (
-	// MaxURLBytes is the same as in Prometheus. Label values can't be requested by POST, and a dashboard variable may expand to
-	// thousands of hosts.
-	MaxURLBytes = 1 << 20
-	// maxHeaderBytes bounds what comes after the URL.
-	maxHeaderBytes = 256 << 10
+	// maxFrameBytes is the protocol's default. The server allocates a whole frame as soon as it has read its length.
+	maxFrameBytes = 16 << 10
+	// maxStreams is net/http's default for the concurrent requests of a connection.
+	maxStreams = 250
+	// streamWindowBytes is how much of a body the server buffers while its request waits for memory.
+	streamWindowBytes = 256 << 10
 )
 
 // Options of a Server. All but WebConfig, WebConfigFile, GRPC and Drain are required.
@@ -30,6 +32,8 @@ type Options struct {
 	WebConfig *webconfig.Store
 	// WebConfigFile is the file that a Server without WebConfig follows by itself; empty means neither TLS nor users.
 	WebConfigFile string
+	// Heads is the memory for the heads of requests that the servers of a node share.
+	Heads *Budget
 	// GRPC allows HTTP/2 without TLS.
 	GRPC bool
 	// Drain is shared with the other stages of a stop. By default, the server has Web.DrainTimeout to itself.
@@ -41,6 +45,7 @@ type Options struct {
 // Server serves one handler on several listeners.
 type Server struct {
 	listeners []net.Listener
+	heads     headListener // without its Listener
 	servers   []*http.Server
 	webConfig *webconfig.Store
 	webFile   string
@@ -56,10 +61,19 @@ func New(listeners []net.Listener, h http.Handler, opts Options) *Server {
 	if s.drain == nil {
 		s.drain = NewDrain(time.Duration(w.DrainTimeout))
 	}
-	h = secure(h)
+	s.heads = headListener{budget: opts.Heads, headerTimeout: time.Duration(w.HeaderTimeout), bodyTimeout: time.Duration(w.BodyTimeout)}
+	h = secure(holdHeads(h))
 	limit := newConnLimit(w.MaxConnections, opts.Metrics)
+
+	// A connection's window has room for those of all its streams. Otherwise the bodies that wait for memory would fill it, and
+	// block the one that has the memory.
+	http2 := &http.HTTP2Config{
+		MaxReadFrameSize: maxFrameBytes, MaxConcurrentStreams: maxStreams,
+		MaxReceiveBufferPerStream: streamWindowBytes, MaxReceiveBufferPerConnection: maxStreams * streamWindowBytes,
+	}
 	var protocols *http.Protocols
 	if opts.GRPC {
+		http2 = &http.HTTP2Config{MaxReadFrameSize: maxFrameBytes} // The bodies of writes never wait.
 		protocols = new(http.Protocols)
 		protocols.SetHTTP1(true) // to say that the port is the wrong one
 		protocols.SetHTTP2(true)
@@ -70,9 +84,12 @@ func New(listeners []net.Listener, h http.Handler, opts Options) *Server {
 		s.servers = append(s.servers, &http.Server{
 			Handler:           h,
 			Protocols:         protocols,
+			HTTP2:             http2,
+			ConnContext:       withConn,
+			ConnState:         followState,
 			ReadHeaderTimeout: time.Duration(w.HeaderTimeout),
 			IdleTimeout:       time.Duration(w.IdleTimeout),
-			MaxHeaderBytes:    MaxURLBytes + maxHeaderBytes,
+			MaxHeaderBytes:    maxHeadBytes,
 			// Handlers that read a body set their own deadline. This one is for all other responses, including the toolkit's 401:
 			// the server reads the rest of a body before it sends them. It ends with the body.
 			ReadTimeout: time.Duration(w.HeaderTimeout + w.BodyTimeout),
@@ -111,7 +128,9 @@ func (s *Server) serve(store *webconfig.Store, failed func(error)) {
 	for i, l := range s.listeners {
 		wg.Go(func() {
 			defer l.Close()
-			err := store.Serve(l, s.servers[i])
+			heads := s.heads
+			heads.Listener = store.Listener(l)
+			err := store.Serve(&heads, s.servers[i])
 			if !errors.Is(err, http.ErrServerClosed) {
 				failed(fmt.Errorf("serve HTTP on %s: %w", l.Addr(), err))
 			}

@@ -1,9 +1,6 @@
 package server
 
 import (
-	"context"
-	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"testing"
@@ -12,7 +9,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/cluster/simnet"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
 
@@ -58,44 +54,6 @@ func TestMaxConnections(t *testing.T) {
 	require.Equal(t, 512, maxConnections(4096, 1024))
 	require.Equal(t, 1, maxConnections(4096, 1))
 }
-
-// A query may run for longer than the time limit for reading its body.
-func TestBodyDeadlineEndsWithTheBody(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		const deadline, query = 20 * time.Millisecond, 100 * time.Millisecond
-		handler := BodyDeadline(deadline, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			_, _ = io.Copy(io.Discard, r.Body)
-			select {
-			case <-r.Context().Done():
-				w.WriteHeader(http.StatusInternalServerError)
-			case <-time.After(query):
-			}
-		}))
-
-		network := simnet.New(1)
-		l, err := network.Host("node").Listen(t.Context(), ":80")
-		require.NoError(t, err)
-		s := &httptest.Server{Listener: l, Config: &http.Server{Handler: handler}}
-		s.Start()
-		defer s.Close()
-
-		client := &http.Client{Transport: &http.Transport{DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
-			return network.Host("client").Dial(ctx, addr)
-		}}}
-		defer client.CloseIdleConnections()
-
-		for _, body := range []io.Reader{http.NoBody, io.LimitReader(zeros{}, 1000)} {
-			resp, err := client.Post("http://node", "text/plain", body)
-			require.NoError(t, err)
-			resp.Body.Close()
-			require.Equal(t, http.StatusOK, resp.StatusCode)
-		}
-	})
-}
-
-type zeros struct{}
-
-func (zeros) Read(p []byte) (int, error) { return len(p), nil }
 
 func TestTableLimit(t *testing.T) {
 	for files, want := range map[uint64]int{0: 0, 1024: 256, 65536: 16384, 1 << 63: 65536} {

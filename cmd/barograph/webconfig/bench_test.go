@@ -38,7 +38,8 @@ func BenchmarkRequest(b *testing.B) {
 		roots.AppendCertsFromPEM(f.ca.PEM)
 		transport := &http.Transport{TLSClientConfig: &tls.Config{ServerName: "web", RootCAs: roots}, DisableKeepAlives: tc.reconnect}
 		b.Run(tc.name+"/toolkit", func(b *testing.B) { benchmarkRequests(b, toolkit, transport, tc.scheme) })
-		b.Run(tc.name+"/store", func(b *testing.B) { benchmarkRequests(b, store.Serve, transport, tc.scheme) })
+		serve := func(l net.Listener, srv *http.Server) error { return store.Serve(store.Listener(l), srv) }
+		b.Run(tc.name+"/store", func(b *testing.B) { benchmarkRequests(b, serve, transport, tc.scheme) })
 	}
 }
 

@@ -1,6 +1,6 @@
 // Package webconfig keeps the last valid contents of --web.config.file in force, and terminates TLS with them.
 //
-//	the file, and the certificate, ──> contents ──┬──> tls.Config ──────────────> Store.Serve: each new connection
+//	the file, and the certificate, ──> contents ──┬──> tls.Config ──────────────> Store.Listener: each new connection
 //	key and CAs that it names                     └──> private copy without TLS ──> exporter-toolkit: users, headers, rate limit
 //
 // exporter-toolkit reads its file for each request and each handshake, so any mistake in that file would take effect at once. A Store

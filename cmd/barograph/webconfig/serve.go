@@ -11,8 +11,16 @@ import (
 	"github.com/prometheus/exporter-toolkit/web"
 )
 
-// Serve is like srv.Serve, with the web configuration. It sets the error log and base context of srv and wraps its handler, so each listener needs a
-// server of its own.
+// Listener returns l with TLS, if the web configuration has that.
+func (s *Store) Listener(l net.Listener) net.Listener {
+	if !s.TLS() {
+		return l
+	}
+	return &tlsListener{Listener: l, store: s}
+}
+
+// Serve is like srv.Serve, with the web configuration. The connections must come from a result of Listener. Serve sets the error log
+// and base context of srv and wraps its handler, so each listener needs a server of its own.
 func (s *Store) Serve(l net.Listener, srv *http.Server) error {
 	srv.ErrorLog = log.New(s.log, "", 0)
 	logger, path := s.opts.Logger, ""
@@ -26,7 +34,6 @@ func (s *Store) Serve(l net.Listener, srv *http.Server) error {
 		}
 	}
 	if s.TLS() {
-		l = &tlsListener{Listener: l, store: s}
 		logger = slog.New(tlsEnabled{logger.Handler()})
 	}
 	return web.Serve(l, srv, &web.FlagConfig{WebConfigFile: &path}, logger)

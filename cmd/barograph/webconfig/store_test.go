@@ -97,7 +97,7 @@ func (f *fixture) serve(file string) (stop func()) {
 	ctx, cancel := context.WithCancel(f.t.Context())
 	var running sync.WaitGroup
 	running.Go(func() { f.store.Run(ctx) })
-	running.Go(func() { _ = f.store.Serve(l, srv) })
+	running.Go(func() { _ = f.store.Serve(f.store.Listener(l), srv) })
 	return func() {
 		cancel()
 		require.NoError(f.t, srv.Close())

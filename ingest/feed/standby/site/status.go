@@ -143,10 +143,10 @@ func (s *Status) outranks(term uint64, id string) bool {
 	return s.Term > 0 && !s.Drill && cmp.Or(cmp.Compare(s.Term, term), cmp.Compare(s.ID, id)) > 0
 }
 
-// ServeHTTP responds with the Status.
+// ServeHTTP responds with the Status. The caller must limit the body of the request.
 func (s *Site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var q request
-	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxRequestBytes)).Decode(&q); err != nil {
+	if err := json.NewDecoder(r.Body).Decode(&q); err != nil {
 		http.Error(w, "decode the request: "+err.Error(), http.StatusBadRequest)
 		return
 	}

@@ -82,9 +82,9 @@ func New(opts Options) *Source {
 	return &Source{opts: opts, turns: make(chan struct{}, maxResponses)}
 }
 
-// ServeHTTP answers a request.
+// ServeHTTP answers a request, whose body the caller must limit.
 func (s *Source) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, wire.MaxRequest))
+	body, err := io.ReadAll(r.Body)
 	var q *wire.Request
 	if err == nil {
 		q, err = wire.DecodeRequest(body)

@@ -27,8 +27,6 @@ const (
 )
 
 const (
-	// MaxRequest is the maximum size of a request in bytes.
-	MaxRequest = 1 << 20
 	// maxCursor is the maximum size of a cursor in bytes: that of the largest cluster is a quarter of it.
 	maxCursor = 256 << 10
 	// MaxTimeRanges is the maximum number of time ranges in a request.
