@@ -13,7 +13,7 @@ import (
 
 // contain runs a step of a rule that writes no samples, and returns a panic as an error.
 func (e *evaluation) contain(ctx context.Context, r *rules.Rule, step func(context.Context) error) (err error) {
-	ctx = panics.LogTo(ctx, e.opts.Logger, "group", e.group.Key.String(), "rule", r.Name)
+	ctx = panics.LogTo(ctx, e.opts.Logger, "group", e.group.Key.String(), "rule", rules.Shorten(r.Name))
 	defer panics.Recover(ctx, &err)
 	return step(ctx)
 }
