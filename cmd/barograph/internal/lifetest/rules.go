@@ -100,7 +100,9 @@ func (l *life) awaitRules() {
 	}
 }
 
-func (l *life) stopRecording() { l.succeed(l.anyNode(), request{method: http.MethodDelete, path: rulesPath}) }
+func (l *life) stopRecording() {
+	l.succeed(l.anyNode(), request{method: http.MethodDelete, path: rulesPath})
+}
 
 // checkRecorded requires that the results of a rule were validated like other new samples.
 func (l *life) checkRecorded(k key, samples []stored) {

@@ -146,7 +146,9 @@ func (l *life) restore() {
 	// A standalone node that has become a cluster has backups under both IDs.
 	clusters, err := l.opts.Backups.Clusters(ctx)
 	l.must(err, "list the backups")
-	newest := slices.MaxFunc(clusters, func(a, b *restore.Cluster) int { return int(a.Entries[len(a.Entries)-1].Time - b.Entries[len(b.Entries)-1].Time) })
+	newest := slices.MaxFunc(clusters, func(a, b *restore.Cluster) int {
+		return int(a.Entries[len(a.Entries)-1].Time - b.Entries[len(b.Entries)-1].Time)
+	})
 	backup, err := newest.Open(ctx, math.MaxInt64)
 	l.must(err, "open the backup")
 	plan, err := backup.Plan(ctx, restore.Selection{Span: series.Always()}, target.Oldest)
