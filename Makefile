@@ -187,7 +187,7 @@ cover: go ## write coverage.out and print the total
 failover: go ## kill the process that evaluates rules every 20 s for 5 minutes
 	$(GO) test $(INVARIANTS) -count=1 -timeout 20m -run '^TestRulesOutliveProcesses$$' -v ./cmd/barograph/e2e/ -failover.kills=15 -failover.every=20s -timing
 
-upgrade: go ## upgrade releases 0.2.0 to 0.7.0 under load, one node at a time, and regroup 12 nodes
+upgrade: go ## upgrade releases 0.2.0 to 0.8.0 under load, one node at a time, and regroup 12 nodes
 	$(GO) test $(INVARIANTS) -count=1 -timeout 40m -run '^Test(RollingUpgrade|Rollback)' -v ./cmd/barograph/e2e/ -upgrade.all
 	$(GO) test $(INVARIANTS) -count=1 -timeout 40m -run '^TestUpgradeAndRegroup$$' -v ./cmd/barograph/e2e/ -upgrade.nodes=12 $(ARGS)
 

@@ -17,7 +17,7 @@ import (
 
 // A release refuses to start with a flag or a key that it does not know. Never add a line to the recorded list.
 func TestNewSettingsHaveRollbackSteps(t *testing.T) {
-	recorded, err := os.ReadFile("testdata/settings-0.7.0.txt")
+	recorded, err := os.ReadFile("testdata/settings-0.8.0.txt")
 	require.NoError(t, err)
 	covered := map[string]bool{}
 	for name := range strings.FieldsSeq(string(recorded)) {
@@ -27,10 +27,10 @@ func TestNewSettingsHaveRollbackSteps(t *testing.T) {
 	all := settingNames(t)
 	for _, s := range config.AddedSettings() {
 		require.Contains(t, all, s.Name)
-		require.Equal(t, covered[s.Name], s.Since <= protocol.Release070, "%s has the wrong release", s.Name)
+		require.Equal(t, covered[s.Name], s.Since <= protocol.Release080, "%s has the wrong release", s.Name)
 		for _, name := range all {
 			// The step for a new section covers its keys.
-			inNewSection := s.Since > protocol.Release070 && strings.HasPrefix(name, "barograph.") && strings.HasPrefix(name, s.Name+".")
+			inNewSection := s.Since > protocol.Release080 && strings.HasPrefix(name, "barograph.") && strings.HasPrefix(name, s.Name+".")
 			if name == s.Name || inNewSection {
 				covered[name] = true
 			}
@@ -39,7 +39,7 @@ func TestNewSettingsHaveRollbackSteps(t *testing.T) {
 
 	for _, name := range all {
 		if !covered[name] {
-			t.Errorf("0.7.0 refuses %s, so add it to config.AddedSettings", name)
+			t.Errorf("0.8.0 refuses %s, so add it to config.AddedSettings", name)
 		}
 	}
 }

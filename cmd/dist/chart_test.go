@@ -104,7 +104,7 @@ func TestChartRefusesMistakes(t *testing.T) {
 
 // An upgrade with --reuse-values renders the new templates with the defaults of the installed chart.
 func TestChartWithReusedValues(t *testing.T) {
-	for _, release := range []string{"0.4.0", "0.5.0", "0.6.0", "0.7.0"} {
+	for _, release := range []string{"0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0"} {
 		chart := t.TempDir()
 		require.NoError(t, os.CopyFS(chart, os.DirFS("chart")))
 		write(t, filepath.Join(chart, "values.yaml"), readFile(t, "testdata/values-"+release+".yaml"))

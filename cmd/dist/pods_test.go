@@ -22,8 +22,8 @@ var runPods = flag.Bool("pods.run", false, "run TestPods, which takes up to an h
 
 // The release whose chart and image TestPods upgrades.
 const (
-	previousVersion = "0.7.0"
-	previousCommit  = "5e88f06e"
+	previousVersion = "0.8.0"
+	previousCommit  = "6ea0a3ff"
 )
 
 // An operator follows the manual on a real kubelet, while a client writes.

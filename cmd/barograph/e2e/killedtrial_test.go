@@ -16,7 +16,7 @@ import (
 
 // An earlier release reads the parts, the checkpoint and the log of a node that was killed before its upgrade was finalized.
 func TestRollbackAfterKill(t *testing.T) {
-	forReleases(t, testRollbackAfterKill, release07, release06, release05, release04)
+	forReleases(t, testRollbackAfterKill, release08, release07, release06, release05, release04)
 }
 
 func testRollbackAfterKill(t *testing.T, rel release) {

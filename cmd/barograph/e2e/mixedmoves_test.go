@@ -15,7 +15,7 @@ import (
 // All shards pass from an earlier release to this one, on to another node of this one, and back. Each has one replica and
 // goes to an empty node, so that neither repair nor an earlier copy can make up for a faulty move.
 func TestMovesAcrossReleases(t *testing.T) {
-	forReleases(t, testMovesAcrossReleases, release07, release06, release05)
+	forReleases(t, testMovesAcrossReleases, release08, release07, release06, release05)
 }
 
 func testMovesAcrossReleases(t *testing.T, rel release) {
@@ -105,7 +105,7 @@ func (r *region) restartWith(n *regionNode, program string) {
 // After release 0.4.0, a node with a size limit must assume that it has dropped whatever is older than its own samples. Neither
 // an upgrade from a later release nor its rollback may be taken for that.
 func TestRollbackInventsNoLoss(t *testing.T) {
-	forReleases(t, testRollbackInventsNoLoss, release07, release06, release05)
+	forReleases(t, testRollbackInventsNoLoss, release08, release07, release06, release05)
 }
 
 func testRollbackInventsNoLoss(t *testing.T, rel release) {

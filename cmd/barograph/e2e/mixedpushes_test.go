@@ -29,7 +29,7 @@ type pushedRegion struct {
 // Pushed groups, including a shared one, survive an upgrade and its rollback, whichever release has written their lists. While the
 // releases are mixed, each forwards pushes and deletions to the other.
 func TestPushesAcrossReleases(t *testing.T) {
-	forReleases(t, testPushesAcrossReleases, release07)
+	forReleases(t, testPushesAcrossReleases, release08, release07)
 }
 
 func testPushesAcrossReleases(t *testing.T, rel release) {

@@ -37,7 +37,7 @@ var mixedQueries = []string{
 // TestQueriesAcrossReleases compares a cluster that is half upgraded, and regions of either release that query it, with
 // a standalone node of the earlier release.
 func TestQueriesAcrossReleases(t *testing.T) {
-	forReleases(t, testQueriesAcrossReleases, release07, release06, release04)
+	forReleases(t, testQueriesAcrossReleases, release08, release07, release06, release04)
 }
 
 func testQueriesAcrossReleases(t *testing.T, rel release) {

@@ -25,7 +25,7 @@ type zonedCluster struct {
 // A cluster that forwards writes is half upgraded from an earlier release, rolled back, upgraded and finalized. At each stage it
 // replicates every sample and scrapes every target. In the end, each target is scraped from its own zone.
 func TestZonesAcrossReleases(t *testing.T) {
-	forReleases(t, testZonesAcrossReleases, release07, release06, release05)
+	forReleases(t, testZonesAcrossReleases, release08, release07, release06, release05)
 }
 
 func testZonesAcrossReleases(t *testing.T, rel release) {

@@ -28,10 +28,11 @@ const (
 	release05 release = "4e01a52f"
 	release06 release = "7b5bd9df"
 	release07 release = "5e88f06e"
+	release08 release = "6ea0a3ff"
 )
 
 // releases has one release for each minor version, in order.
-var releases = []release{release01, release02, release03, release04, release05, release06, release07}
+var releases = []release{release01, release02, release03, release04, release05, release06, release07, release08}
 
 func (r release) version() string { return fmt.Sprintf("0.%d.0", slices.Index(releases, r)+1) }
 
@@ -40,7 +41,7 @@ func (r release) since(first release) bool {
 	return slices.Index(releases, r) >= slices.Index(releases, first)
 }
 
-// forReleases runs a subtest for each release, so that -run TestName/0.7.0 selects one and builds no other. A subtest first builds
+// forReleases runs a subtest for each release, so that -run TestName/0.8.0 selects one and builds no other. A subtest first builds
 // its release, and then calls beside or t.Parallel.
 func forReleases(t *testing.T, test func(*testing.T, release), selected ...release) {
 	for _, rel := range selected {
@@ -51,12 +52,12 @@ func forReleases(t *testing.T, test func(*testing.T, release), selected ...relea
 	t.Parallel()
 }
 
-var upgradeAll = flag.Bool("upgrade.all", false, "also test rolling upgrades from the releases before 0.6.0")
+var upgradeAll = flag.Bool("upgrade.all", false, "also test rolling upgrades from the releases before 0.7.0")
 
 // buildToUpgrade is like build, for a rolling upgrade. Those from older releases are a step of making a release.
 func (r release) buildToUpgrade(t *testing.T) (path string) {
 	t.Helper()
-	if !r.since(release06) && !*upgradeAll {
+	if !r.since(release07) && !*upgradeAll {
 		t.Skip("`make upgrade` runs it")
 	}
 	return r.build(t)
@@ -92,6 +93,13 @@ func (r release) build(t *testing.T) (path string) {
 
 // fixture returns the path of the archive with data that the release has written.
 func (r release) fixture() string { return "testdata/released-" + string(r) + ".tar.gz" }
+
+// pack stores some entries of a directory as the release's fixture.
+func (r release) pack(t *testing.T, dir string, entries ...string) {
+	t.Helper()
+	out, err := exec.Command("tar", append([]string{"-czSf", r.fixture(), "--numeric-owner", "-C", dir}, entries...)...).CombinedOutput()
+	require.NoError(t, err, "%s", out)
+}
 
 // unpack extracts the release's fixture into a directory.
 func (r release) unpack(t *testing.T, dir string) {

@@ -40,7 +40,7 @@ type rollback struct {
 // The backup, a standby and a destination of remote write keep up throughout, and the first two get every backfill.
 func TestRollbackToPreviousRelease(t *testing.T) {
 	prometheus := testenv.Program(t, "prometheus")
-	for _, rel := range []release{release07, release06, release05, release04} {
+	for _, rel := range []release{release08, release07, release06, release05, release04} {
 		for name, size := range rollbackSizes {
 			t.Run(rel.version()+"/"+name, func(t *testing.T) {
 				previous := rel.buildToUpgrade(t)
@@ -83,7 +83,7 @@ func (r *rollback) upgradeTwice(from release) {
 // can return only to that release.
 func TestRollbackPastUnfinalizedRelease(t *testing.T) {
 	prometheus := testenv.Program(t, "prometheus")
-	for from, next := range map[release]release{release06: release07, release05: release06} {
+	for from, next := range map[release]release{release07: release08, release06: release07, release05: release06} {
 		for name, size := range rollbackSizes {
 			t.Run(from.version()+"/"+name, func(t *testing.T) {
 				oldest, previous := from.build(t), next.build(t)

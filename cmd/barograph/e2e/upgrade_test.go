@@ -77,7 +77,7 @@ func (r *region) upgrade(n *regionNode, load *regionLoad) {
 // Three nodes of an earlier release, and their standby, are upgraded under load, one at a time. With each mix of versions the standby,
 // the backup and a destination of remote write keep up, and in the end each of them has every acknowledged sample.
 func TestRollingUpgradeFromRelease(t *testing.T) {
-	forReleases(t, testRollingUpgradeFromRelease, release07, release06, release03)
+	forReleases(t, testRollingUpgradeFromRelease, release08, release07, release06, release03)
 }
 
 func testRollingUpgradeFromRelease(t *testing.T, rel release) {

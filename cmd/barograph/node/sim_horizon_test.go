@@ -129,7 +129,7 @@ func (m *simulation) upgradeDropsNothing() {
 	m.put(m.nodes[0], time.Now(), 1)
 	require.True(m.t, m.send(m.nodes[0], fmt.Sprintln("some", someSeries, old.UnixMilli())))
 
-	for _, version := range []uint8{protocol.Current, protocol.Release050, protocol.Release060, protocol.Current, protocol.Release060, protocol.Current, protocol.Release070} {
+	for _, version := range []uint8{protocol.Current, protocol.Release050, protocol.Release060, protocol.Current, protocol.Release060, protocol.Current, protocol.Release070, protocol.Current, protocol.Release080} {
 		m.restartAs(version, 0)
 		m.requireWholeSum(old)
 	}

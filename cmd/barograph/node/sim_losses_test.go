@@ -409,7 +409,7 @@ func (m *losing) nothingInvented() {
 	n := m.nodes[2]
 	n.cfg.Storage.WALSync = "off"
 	m.restartAs(protocol.Release050, 0)
-	for _, version := range []uint8{protocol.Current, protocol.Release050, protocol.Current, protocol.Release060, protocol.Current, protocol.Release070, protocol.Current} {
+	for _, version := range []uint8{protocol.Current, protocol.Release050, protocol.Current, protocol.Release060, protocol.Current, protocol.Release070, protocol.Current, protocol.Release080, protocol.Current} {
 		m.write(n)
 		m.stop(n)
 		n.cfg.protocol = version

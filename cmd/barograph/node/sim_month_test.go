@@ -72,6 +72,7 @@ func TestMonthOfOperations(t *testing.T) {
 		t.Parallel()
 		flags := map[string][]string{
 			"short":            {"-month.steps=" + shortMonth},
+			"short from 0.7.0": {"-month.steps=" + shortMonth, "-sim.seed=8"},
 			"short from 0.6.0": {"-month.steps=" + shortMonth, "-sim.seed=3"},
 			"short from 0.5.0": {"-month.steps=" + shortMonth, "-sim.seed=9"},
 		}

@@ -49,14 +49,17 @@ func startingRelease(seed uint64) uint8 {
 		return protocol.Release050
 	case 3:
 		return protocol.Release060
+	case 8:
+		return protocol.Release070
 	}
-	return protocol.Release070
+	return protocol.Release080
 }
 
 func TestFailedMonthsKeepTheirRelease(t *testing.T) {
 	for version, seeds := range map[uint8][]uint64{
 		protocol.Release040: {5, 9201},
-		protocol.Release050: {81059934, 72146747, 72146754},
+		protocol.Release050: {81059934, 72146747, 72146754, 444078380},
+		protocol.Release070: {352055701},
 	} {
 		for _, seed := range seeds {
 			require.Equal(t, version, startingRelease(seed), "seed %d", seed)

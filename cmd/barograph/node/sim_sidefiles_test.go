@@ -147,11 +147,21 @@ var sideFiles070 = withFiles(sideFiles060, sideFileDecoders{
 	}],
 })
 
+// sideFiles080 is the same for release 0.8.0, which also reads three of the earlier files with a checksum.
+var sideFiles080 = withFiles(sideFiles070, sideFileDecoders{
+	"fill.json":   withOptionalChecksum(sideFiles070["fill.json"]),
+	"repair.json": withOptionalChecksum(sideFiles070["repair.json"]),
+	"horizon":     withOptionalChecksum(sideFiles070["horizon"]),
+	"rescue":      decodeCheckedAs[struct{ Loss uint64 }],
+	"coverage":    decodeCheckedAs[struct{ Cluster, Replica json.RawMessage }],
+})
+
 // sideFilesOf has the decoders of each release, by its protocol version.
 var sideFilesOf = map[uint8]sideFileDecoders{
 	protocol.Release050: sideFiles050,
 	protocol.Release060: sideFiles060,
 	protocol.Release070: sideFiles070,
+	protocol.Release080: sideFiles080,
 }
 
 // sideFileDecoders has a decoder for each file name.
@@ -165,6 +175,17 @@ func withFiles(earlier, changed sideFileDecoders) sideFileDecoders {
 
 func decodeAs[T any](text []byte) error        { return durable.Decode(text, new(T)) }
 func decodeCheckedAs[T any](text []byte) error { return durable.DecodeChecked(text, 1, new(T)) }
+
+// withOptionalChecksum returns a decoder that also accepts the record as the data of a file with a checksum, in version 2.
+func withOptionalChecksum(decode func(text []byte) error) func(text []byte) error {
+	return func(text []byte) error {
+		var record json.RawMessage
+		if err := durable.DecodeMaybeChecked(text, 2, &record); err != nil {
+			return err
+		}
+		return decode(record)
+	}
+}
 
 type (
 	onlyVersion1 struct{}
@@ -212,9 +233,12 @@ func (g *sideFileGuard) Rename(from, to string) error {
 func TestSideFilesStayReadable(t *testing.T) {
 	testenv.NoRace(t)
 	runOperations(t, map[string]operation{
+		"0.8.0": {4, 3, func(m *simulation) { m.writeEverySideFile(protocol.Release080) }},
 		"0.7.0": {4, 3, func(m *simulation) { m.writeEverySideFile(protocol.Release070) }},
 		"0.6.0": {4, 3, func(m *simulation) { m.writeEverySideFile(protocol.Release060) }},
 		"0.5.0": {4, 3, func(m *simulation) { m.writeEverySideFile(protocol.Release050) }},
+
+		"0.8.0 after a loss": {3, 1, (*simulation).writeSideFilesOfLoss},
 	})
 }
 
@@ -253,7 +277,32 @@ func (m *simulation) writeEverySideFile(from uint8) {
 	require.NoError(m.t, sideFilesOf[from][savedRoutes](text))
 	m.sideFiles.Store(savedRoutes, true)
 
-	for _, name := range slices.Sorted(maps.Keys(sideFilesOf[from])) {
+	names := slices.Sorted(maps.Keys(sideFilesOf[from]))
+	m.requireWrittenDuringTrial(slices.DeleteFunc(names, func(name string) bool { return slices.Contains(sideFilesOfLoss, name) }))
+}
+
+// sideFilesOfLoss are left to a cluster without replicas, which can lose samples.
+var sideFilesOfLoss = []string{"rescue", "coverage"}
+
+// writeSideFilesOfLoss removes the only replica of some shards during an upgrade from 0.8.0, and takes a snapshot that lacks them.
+func (m *simulation) writeSideFilesOfLoss() {
+	m.restartAs(protocol.Release080, 0)
+	m.fillTwoDays()
+	m.restartAs(protocol.Current, 0)
+
+	m.stop(m.nodes[2])
+	m.nodes = m.nodes[:2]
+	time.Sleep(overNotice)
+	m.clusterCommand(m.nodes[0], "remove?force=true&node=n2", http.StatusOK)
+	time.Sleep(overNotice)
+	require.NoError(m.t, m.nodes[0].request(http.MethodPost, "/api/v1/admin/tsdb/snapshot", "", nil))
+
+	m.requireWrittenDuringTrial(sideFilesOfLoss)
+}
+
+// requireWrittenDuringTrial waits until sideFileGuard has checked each of these files.
+func (m *simulation) requireWrittenDuringTrial(names []string) {
+	for _, name := range names {
 		written := func() bool {
 			_, ok := m.sideFiles.Load(name)
 			return ok

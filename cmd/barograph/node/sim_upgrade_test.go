@@ -23,7 +23,7 @@ func TestUpgradeTrial(t *testing.T) {
 		"saved":      {3, 3, (*simulation).finalizationIsSaved},
 		"new":        {2, 2, (*simulation).newNodesAreFinalized},
 	}
-	for _, from := range []uint8{protocol.Release070, protocol.Release060, protocol.Release050} {
+	for _, from := range []uint8{protocol.Release080, protocol.Release070, protocol.Release060, protocol.Release050} {
 		suffix := " from " + protocol.Release(from)
 		operations["automatic"+suffix] = operation{3, 3, func(m *simulation) { m.trialEndsAfterADay(from) }}
 		operations["standalone"+suffix] = operation{1, 1, func(m *simulation) { m.trialOfStandaloneNode(from) }}
@@ -94,10 +94,10 @@ func (m *simulation) trialEndsAfterADay(from uint8) {
 	}
 }
 
-// The nodes that still run 0.7.0 finalize the upgrade to that release, unless an upgraded node objects. The trial of this one goes on.
+// The nodes that still run 0.8.0 finalize the upgrade to that release, unless an upgraded node objects. The trial of this one goes on.
 func (m *simulation) upgradeDuringTrial() {
-	m.restartAs(protocol.Release060, 0)
 	m.restartAs(protocol.Release070, 0)
+	m.restartAs(protocol.Release080, 0)
 	old, upgraded := m.nodes[0], m.nodes[2]
 	restartUpgraded := func(finalize string) {
 		m.stop(upgraded)
@@ -110,13 +110,13 @@ func (m *simulation) upgradeDuringTrial() {
 	require.Zero(m.t, upgradeOf(old).FinalizesAt)
 	restartUpgraded("")
 	require.NotZero(m.t, upgradeOf(old).FinalizesAt)
-	require.Equal(m.t, "0.6.0", upgradeOf(upgraded).Version)
+	require.Equal(m.t, "0.7.0", upgradeOf(upgraded).Version)
 
 	m.clusterCommand(upgraded, "finalize", http.StatusUnprocessableEntity)
 	m.clusterCommand(old, "finalize", http.StatusOK)
 	m.restartAs(protocol.Current, 48*time.Hour)
 	for _, n := range m.nodes {
-		require.Equal(m.t, "0.7.0", upgradeOf(n).Version)
+		require.Equal(m.t, "0.8.0", upgradeOf(n).Version)
 		require.WithinDuration(m.t, time.Now().Add(24*time.Hour), upgradeOf(n).FinalizesAt, time.Minute)
 	}
 }
@@ -153,7 +153,7 @@ func (m *simulation) trialOfStandaloneNode(from uint8) {
 
 // An earlier release reads the saved version before it opens the storage, and Raft only afterwards.
 func (m *simulation) finalizationIsSaved() {
-	m.restartAs(protocol.Release070, 0)
+	m.restartAs(protocol.Release080, 0)
 	m.restartAs(protocol.Current, 0)
 	requireSaved := func(n *simNode) {
 		saved, err := protocol.ReadCached(n.disk(), n.cfg.Storage.Path)
