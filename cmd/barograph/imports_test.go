@@ -108,8 +108,8 @@ var allowedDespite = []string{
 var testOnly = []string{
 	"cmd/barograph/internal/coveragetest", "cmd/barograph/internal/lifetest",
 	"cluster/peers/peerstest", "cluster/simnet", "cluster/trust/trusttest", "cmd/barograph/access/oidc/oidctest", "cmd/barograph/e2e/flinktest",
-	"ingest/feed/backup/bucket/buckettest", "querier/queriertest", "querier/queriertest/nativecases",
-	"storage/storagetest", "storage/storagetest/crashfs", "storage/storagetest/testenv", "storage/storagetest/variants",
+	"ingest/feed/backup/bucket/buckettest", "ingest/internal/ingesttest", "querier/queriertest", "querier/queriertest/nativecases",
+	"storage/storagetest", "storage/storagetest/crashfs", "storage/storagetest/reuse", "storage/storagetest/testenv", "storage/storagetest/variants",
 }
 
 type listedPackage struct {
