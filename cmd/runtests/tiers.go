@@ -48,9 +48,10 @@ var ciTests = []choice{
 	{dir: "cmd/barograph/config", tests: "TestVariantsOfConfiguration"},
 	{dir: "ruler/alertmanager", tests: "TestVariantsOfRouting"},
 
-	{dir: e2eDir, tests: "TestFixturesOfReleases|TestReleasedData|TestReleasedCluster|TestKillUnderLoad|TestRescueSnapshotIsImportedByItsCommand"},
+	{dir: e2eDir, tests: "TestFixturesOfReleases|TestRescueSnapshotOfRelease080|TestReleasedData|TestReleasedCluster|TestKillUnderLoad|TestRescueSnapshotIsImportedByItsCommand"},
+	{dir: e2eDir, tests: "TestOddFixturesOfRelease080|TestOddHistogramsOfRelease080"},
 	{dir: e2eDir, tests: "TestTLSOnEveryPortUnderLoadFromPrometheus"},
-	{dir: e2eDir, tests: "TestRollbackToPreviousRelease|TestQueriesAcrossReleases", subtests: "0.7.0"},
+	{dir: e2eDir, tests: "TestRollbackToPreviousRelease|TestQueriesAcrossReleases", subtests: "0.8.0"},
 
 	{dir: "storage/head", tests: quick, mode: race},
 	{dir: "storage/wal", tests: quick, mode: race},

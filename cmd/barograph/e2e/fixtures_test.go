@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"net/url"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -23,9 +22,15 @@ import (
 
 var writeFixtures = flag.Bool("fixtures.write", false, "build the releases whose fixtures are missing, and let them write these")
 
+// needsWriting reports whether the fixture is missing, and this run is to write it.
+func (r release) needsWriting() bool {
+	_, err := os.Stat(r.fixture())
+	return err != nil && *writeFixtures
+}
+
 // A fixture has the data directories of three nodes that were killed, of which the third has missed the last writes, or that of a
 // standalone node. From release 0.3.0 on, they also have downsampled days, pushed groups and a destination of remote write, and
-// come with their backup. fixtures04_test.go to fixtures07_test.go have what later releases add.
+// come with their backup. fixtures04_test.go to fixtures08_test.go have what later releases add.
 type fixture struct {
 	// Answers has the release's responses to requests for samples, by path.
 	Answers map[string]json.RawMessage
@@ -94,9 +99,11 @@ func TestFixturesOfReleases(t *testing.T) {
 		{release: release06, standalone: true},
 		{release: release07},
 		{release: release07, standalone: true},
+		{release: release08},
+		{release: release08, standalone: true},
 	}
 	for _, source := range sources {
-		if _, err := os.Stat(source.name().fixture()); err != nil && *writeFixtures {
+		if source.name().needsWriting() {
 			source.write(t)
 		}
 	}
@@ -137,7 +144,7 @@ func TestFixturesOfReleases(t *testing.T) {
 				settings += settingsOf05(loopback.Address(), "")
 			}
 			// A loaded group is first repeated up to an interval later.
-			r.configure(backupConfig(backup) + "  push: {interval: 1s}\n" + settings + unreachable)
+			r.configure(rel.backupSettings(backup, "2s", shorterKeep) + "  push: {interval: 1s}\n" + settings + unreachable)
 			r.enableFeaturesOf(rel)
 			r.start()
 			f.check(r)
@@ -156,6 +163,9 @@ func TestFixturesOfReleases(t *testing.T) {
 				r.requireRepeatedGroups()
 			}
 			r.backUp(backup) // It continues the release's backup.
+			if rel.since(release08) {
+				f.checkRecordsOf08(r)
+			}
 			r.killAll()
 			restore()
 		})
@@ -207,7 +217,7 @@ func (s fixtureSource) write(t *testing.T) {
 		r.configure("barograph: {self_scrape: {enabled: false}}")
 	} else {
 		require.NoError(t, os.Mkdir(filepath.Join(r.dir, "backup"), 0o755))
-		r.configure(fmt.Sprintf("barograph:\n  self_scrape: {enabled: false}\n  backup: {url: %q, every: 1h}\n", backup.URL) + settings + unreachable)
+		r.configure(rel.backupSettings(backup, "1h", fixtureKeep) + "  self_scrape: {enabled: false}\n" + settings + unreachable)
 		r.args, contents = append(r.args, longBackupRetention()), append(contents, "backup")
 	}
 	notified := r.enableFeaturesOf(rel)
@@ -248,6 +258,11 @@ func (s fixtureSource) write(t *testing.T) {
 		post(r.nodes[0], "/metrics/job/batch", fmt.Sprintf(backedUpPush, 7))
 	}
 	post(r.nodes[0], "/config/v1/rules/team", backedUpRules)
+	if rel.since(release08) {
+		post(r.nodes[0], "/config/v1/rules/"+url.PathEscape(slashedNamespace), slashedRules)
+		r.writeZeroThreshold(begin)
+		post(r.nodes[0], "/api/v1/admin/tsdb/snapshot", "")
+	}
 	if rel.since(release04) {
 		r.addStatesOf04(notified)
 		r.backUp(backup) // So the last one has a predecessor.
@@ -255,6 +270,9 @@ func (s fixtureSource) write(t *testing.T) {
 	write(end-2*hour, end-hour)
 	eventually(t, time.Minute, "all nodes have all samples", r.whole)
 	if !s.standalone {
+		if rel.since(release08) { // Only a clean stop records the end of the WAL.
+			require.Zero(t, r.nodes[2].terminate())
+		}
 		r.nodes[2].kill()
 		r.nodes = r.nodes[:2]
 	}
@@ -280,6 +298,9 @@ func (s fixtureSource) write(t *testing.T) {
 		exprs = append(exprs, deletionQuery)
 		f.addHistogramAnswers(r, begin)
 	}
+	if rel.since(release08) {
+		exprs = append(exprs, zeroThresholdQuery)
+	}
 	for _, expr := range exprs {
 		path := fmt.Sprintf("/api/v1/query?time=%d&query=%s", begin.Unix(), url.QueryEscape(expr))
 		f.Answers[path] = dataOf(t, r.nodes[0].web, path)
@@ -298,10 +319,12 @@ func (s fixtureSource) write(t *testing.T) {
 	if rel.since(release07) {
 		r.requireFormatsOf07()
 	}
+	if rel.since(release08) {
+		f.requireFormatsOf08(r)
+	}
 
 	text, err := json.Marshal(f)
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(filepath.Join(r.dir, fixtureFile), text, 0o600))
-	out, err := exec.Command("tar", append([]string{"-czSf", s.name().fixture(), "--numeric-owner", "-C", r.dir}, contents...)...).CombinedOutput()
-	require.NoError(t, err, "%s", out)
+	s.name().pack(t, r.dir, contents...)
 }

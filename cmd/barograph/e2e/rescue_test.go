@@ -13,25 +13,35 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/common/model"
 	"github.com/stretchr/testify/require"
+)
+
+const (
+	rescuedSeries = 300
+	rescuedCount  = "count(last_over_time(kept[50y]))"
 )
 
 // A removed node returns with the last copy of its shards, after the loss was acknowledged. The command of the problem brings every
 // sample back.
 func TestRescueSnapshotIsImportedByItsCommand(t *testing.T) {
 	beside(t)
-	const (
-		series = 300
-		count  = "count(last_over_time(kept[1h]))"
-	)
 	r := planRegion(t, 3, "--cluster.replication-factor=1")
 	r.dir = filepath.Join(r.dir, "an operator's data")
 	require.NoError(t, os.Mkdir(r.dir, 0o700))
 	r.start()
+	r.causeRescueSnapshot()
+	r.importRescueSnapshot()
+}
+
+// causeRescueSnapshot writes samples, removes the last of three nodes by force, and lets it return with them. It returns the
+// number of series of which that node has the last copy.
+func (r *region) causeRescueSnapshot() (lost int) {
+	t := r.t
 	eventually(t, time.Minute, "the cluster has formed", r.complete)
 
 	var text strings.Builder
-	for i := range series {
+	for i := range rescuedSeries {
 		fmt.Fprintf(&text, "kept{i=\"%d\"} 1\n", i)
 	}
 	first, removed := r.nodes[0], r.nodes[2]
@@ -44,23 +54,36 @@ func TestRescueSnapshotIsImportedByItsCommand(t *testing.T) {
 	})
 	eventually(t, time.Minute, "the loss is reported", func() bool { return r.problem(first, "samples-lost") != nil })
 	r.command(first, "acknowledge-loss")
-	require.False(t, r.returns(first, count, series))
+	left, _, _, err := newAPI(t, first.web).Query(t.Context(), rescuedCount, time.Now())
+	require.NoError(t, err)
+	lost = rescuedSeries - int(left.(model.Vector)[0].Value)
+	require.Positive(t, lost)
 
 	r.launch(removed)
 	r.ready(removed)
-	var rescued *reportedProblem
-	eventually(t, time.Minute, "another node shows the snapshot", func() bool {
-		rescued = r.problem(first, "rescue-snapshot")
+	return lost
+}
+
+// awaitRescueSnapshot waits until the first node shows the snapshot of the last one.
+func (r *region) awaitRescueSnapshot() (rescued *reportedProblem) {
+	eventually(r.t, time.Minute, "another node shows the snapshot", func() bool {
+		rescued = r.problem(r.nodes[0], "rescue-snapshot")
 		return rescued != nil
 	})
-	require.Equal(t, removed.name, rescued.Node)
+	require.Equal(r.t, r.nodes[2].name, rescued.Node)
+	return rescued
+}
+
+// importRescueSnapshot runs the command of the problem, which must bring every sample back and end the problem.
+func (r *region) importRescueSnapshot() {
+	rescued := r.awaitRescueSnapshot()
 
 	// The test has built the program under another name.
 	command := exec.Command("sh", "-c", `barograph() { "$0" "$@"; }; `+rescued.Command, binary)
 	out, err := command.CombinedOutput()
-	require.NoError(t, err, "%s: %s", rescued.Command, out)
-	r.allReturn(map[string]int{count: series})
-	eventually(t, time.Minute, "the problem has ended", func() bool { return r.problem(first, "rescue-snapshot") == nil })
+	require.NoError(r.t, err, "%s: %s", rescued.Command, out)
+	r.allReturn(map[string]int{rescuedCount: rescuedSeries})
+	eventually(r.t, time.Minute, "the problem has ended", func() bool { return r.problem(r.nodes[0], "rescue-snapshot") == nil })
 }
 
 type reportedProblem struct{ ID, Node, Command string }
