@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/storage/frame"
@@ -11,7 +12,7 @@ import (
 	"github.com/barograph-db/barograph/storage/storagetest/reuse"
 )
 
-// A write is reused with its targets, also after replicas have rejected samples, and after it has missed its quorum.
+// A write is reused with its targets, also after replicas have rejected samples or answered late, and after it has missed its quorum.
 func TestReusedWrite(t *testing.T) {
 	const nodes = 4
 	rejectSome := func(_ string, t int64) frame.Reason {
@@ -39,7 +40,10 @@ func TestReusedWrite(t *testing.T) {
 				}
 				for i := 1; i < nodes; i++ {
 					g.peers[id(i)].set(func(p *peer) {
-						p.held, p.reject, p.err = held{}, g.own.reject, nil
+						p.held, p.reject, p.err, p.later = held{}, g.own.reject, nil, nil
+						if r.IntN(3) == 0 {
+							p.later = func(answer func()) { time.AfterFunc(time.Duration(i)*time.Second, answer) }
+						}
 						if r.IntN(5) == 0 {
 							p.err = errFake
 						}
@@ -48,6 +52,7 @@ func TestReusedWrite(t *testing.T) {
 				clear(g.missed.held)
 
 				rejected, err := g.write(t, randomFrame(r, r.Int64N(1e6), refs))
+				time.Sleep(nodes * time.Second)
 				synctest.Wait()
 				results := []any{rejected, err, g.missed.held}
 				for i := range nodes {
