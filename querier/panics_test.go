@@ -23,9 +23,6 @@ import (
 
 const injectedPanic = "an injected bug"
 
-// panicPoints are the kinds of points at which queries panic.
-var panicPoints = []pointKind{atCheck, atSeries}
-
 // TestPanicFailsOnlyItsQuery lets queries of all shapes panic at their first point, at their last, and in between, on whichever node
 // and goroutine that is. The last check of an aggregation is in the merging of partial results.
 func TestPanicFailsOnlyItsQuery(t *testing.T) {
@@ -48,7 +45,7 @@ func TestPanicFailsOnlyItsQuery(t *testing.T) {
 				q := in.newShapedQuery(expr, shape)
 				q.resetCache()
 				points := q.requireFullAnswer("undisturbed")
-				for _, kind := range panicPoints {
+				for kind := range pointKinds {
 					last := points.passed[kind].Load()
 					for _, number := range []int64{1, 1 + in.rng.Int64N(max(last, 1)), last} {
 						log.Reset()

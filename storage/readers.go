@@ -2,12 +2,11 @@ package storage
 
 import (
 	"context"
-	"fmt"
-	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/barograph-db/barograph/storage/panics"
 	"github.com/barograph-db/barograph/storage/tasks"
 )
 
@@ -38,11 +37,11 @@ func (p *readerPool) tryTake() bool {
 func (p *readerPool) each(ctx context.Context, n, maxReaders int, read func(i int) error) error {
 	queue := &readTasks{count: int64(n), read: read}
 	if n < 2 || maxReaders < 2 {
-		queue.work()
+		queue.work(ctx)
 		return queue.err()
 	}
 
-	work := func(lane int) { tasks.Do(ctx, "reader", lane, func(context.Context) { queue.work() }) }
+	work := func(lane int) { tasks.Do(ctx, "reader", lane, func(context.Context) { queue.work(ctx) }) }
 	var extra sync.WaitGroup
 	extra.Add(1)
 	recruit := time.AfterFunc(readerDelay, func() {
@@ -70,15 +69,10 @@ type readTasks struct {
 	failure atomic.Pointer[error]
 }
 
-// work does one task after the other, until all are taken or one has failed.
-func (t *readTasks) work() {
-	defer func() { // A bug that a query runs into must not crash the node.
-		if p := recover(); p != nil {
-			t.failure.CompareAndSwap(nil, new(fmt.Errorf("read a part: unexpected: %v\n%s", p, debug.Stack())))
-		}
-	}()
+// work does one task after the other, until all are taken or one has failed. A panic fails only the selection.
+func (t *readTasks) work(ctx context.Context) {
 	for i := t.taken.Add(1) - 1; i < t.count && t.err() == nil; i = t.taken.Add(1) - 1 {
-		if err := t.read(int(i)); err != nil {
+		if err := panics.Do(ctx, func() error { return t.read(int(i)) }); err != nil {
 			t.failure.CompareAndSwap(nil, new(err))
 		}
 	}

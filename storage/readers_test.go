@@ -11,6 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/storage/panics"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
 
@@ -43,17 +44,18 @@ func TestReadersComeFromOnePool(t *testing.T) {
 }
 
 func TestFailedReaderStopsTheOthers(t *testing.T) {
-	for _, fail := range []func() error{func() error { return errors.New("broken") }, func() error { panic("broken") }} {
+	broken := errors.New("broken")
+	for want, fail := range map[error]func() error{broken: func() error { return broken }, panics.Err: func() error { panic("a bug") }} {
 		bubble.Test(t, func(t *testing.T) {
 			var pool readerPool
 			began := time.Now()
-			require.ErrorContains(t, pool.each(t.Context(), 100, maxReadersOfOne, func(i int) error {
+			require.ErrorIs(t, pool.each(t.Context(), 100, maxReadersOfOne, func(i int) error {
 				if i == 3 {
 					return fail()
 				}
 				time.Sleep(time.Second)
 				return nil
-			}), "broken")
+			}), want)
 			require.Less(t, time.Since(began), 2*time.Second)
 			require.Zero(t, pool.busy.Load())
 		})
