@@ -23,7 +23,7 @@ import (
 )
 
 // A node that starts on a directory with histograms that have stopped release 0.8.0 has every sample, and can query, flush, downsample
-// and delete them. All of them come back from the backup that 0.8.0 has made.
+// and delete them. The backup that 0.8.0 has made of them is restored whole.
 func TestOddHistogramsOfRelease080(t *testing.T) {
 	t.Parallel()
 	for _, f := range oddFixtures {
@@ -92,12 +92,13 @@ func (f oddFixture) testRestore(t *testing.T) {
 		r, _ := planOddNode(t, retention)
 		r.configure("barograph: {self_scrape: {enabled: false}, push: {interval: 1s}}")
 		r.start()
-		mustRun(t, backup, "restore", "--samples-only", "--from="+backup.URL, "--url=http://"+r.nodes[0].web)
+		mustRun(t, backup, "restore", "--from="+backup.URL, "--url=http://"+r.nodes[0].web)
 		return r
 	}
 
 	raw := restore(fixtureRetention)
 	f.requireAllSamples(raw)
+	f.requirePushedGroup(raw)
 	raw.killAll()
 
 	if f.location != inBackup { // This restore downsamples oddDay on its way in.
