@@ -40,7 +40,7 @@
 // # Native histograms
 //
 // The Writer that first receives a histogram normalizes or rejects it, before it is stored or forwarded. From then on it is passed on
-// unchanged, also to the Writer of another cluster (Batch.Stored).
+// unchanged, also to the Writer of another cluster (Batch.Accepted).
 //
 // # Late samples
 //

@@ -1,6 +1,7 @@
 package ingest
 
 import (
+	"context"
 	"errors"
 	"fmt"
 
@@ -9,7 +10,7 @@ import (
 )
 
 // NormalizeHistogram normalizes a new histogram, and reports whether it is valid. Otherwise it adds it to rejected, with the
-// description of its series. The Writer calls it for every source; a source calls it too if it keeps histograms or reports on them.
+// description of its series. The Writer calls it, unless a source that keeps its histograms has done so before.
 func NormalizeHistogram(h series.Sample, maxBuckets int, rejected *Rejections, describe func() string) bool {
 	err := h.Normalize(maxBuckets)
 	if err == nil {
@@ -32,7 +33,7 @@ type histogramRules struct {
 }
 
 func (w *Writer) histogramRules(b *Batch, forwarded bool) histogramRules {
-	if len(b.Histograms) == 0 || b.Stored || forwarded && w.opts.ForwardersNormalize() {
+	if len(b.Histograms) == 0 || b.Accepted || forwarded && w.opts.ForwardersNormalize() {
 		return histogramRules{}
 	}
 	return histogramRules{areNew: true, maxBuckets: w.opts.HistogramBuckets()}
@@ -51,4 +52,15 @@ func (s *scratch) normalizeHistograms(b *Batch, i int) {
 		run.Refused = run.Refused || !valid
 		return valid
 	})
+}
+
+// Accepted returns an Appender for a source that calls NormalizeHistogram itself. It sets Batch.Accepted.
+func Accepted(next Appender) Appender { return accepted{next} }
+
+type accepted struct{ next Appender }
+
+// Append implements Appender.
+func (a accepted) Append(ctx context.Context, b *Batch) (Result, error) {
+	b.Accepted = true
+	return a.next.Append(ctx, b)
 }

@@ -64,7 +64,7 @@ func TestOnlyNewHistogramsAreNormalized(t *testing.T) {
 				opts.Forwarder = forwarder
 			}
 			w, b := newWriter(t, store, opts), oddHistograms()
-			b.Stored = c.stored
+			b.Accepted = c.stored
 			send := w.Append
 			if c.forwarded {
 				send = w.Coordinate

@@ -40,8 +40,9 @@ type Batch struct {
 
 	// Received is set if a client has sent the batch. The Writer then relabels its series.
 	Received bool
-	// Stored is set if the samples come from the storage of another cluster. The Writer then passes their histograms on unchanged.
-	Stored bool
+	// Accepted is set if the histograms have been accepted before: by another cluster, or by the pushed group that repeats them. The
+	// Writer then passes them on unchanged, whatever its limits are now.
+	Accepted bool
 
 	// Rejections are those of the decoder itself.
 	Rejections Rejections

@@ -48,6 +48,7 @@ type Gateway struct {
 // New returns a Gateway with the groups that the lists have. It starts nothing.
 func New(opts Options, s Settings) (*Gateway, error) {
 	opts.ensureDefaults()
+	opts.Appender = ingest.Accepted(opts.Appender) // A group checks the histograms of a push, and then repeats them.
 	g := &Gateway{opts: opts, batcher: batcher{appender: opts.Appender}}
 	g.groupOpts = group.Options{Hasher: ingest.NewHasher(), Overlaps: group.NewOverlaps()}
 	g.scopes.limits, g.failures.turn = opts.RegexLimits, make(turn, 1)

@@ -195,6 +195,9 @@ func lastSamples(engine *querier.Engine) func(context.Context, int64, int64, ser
 			if err := it.Err(); err != nil {
 				return err
 			}
+			if h := (series.Sample{H: last.H, FH: last.FH}); h.Kind() != series.Float {
+				h.Compact() // Its chunk may have added many empty buckets.
+			}
 			if last.T != 0 {
 				each(last)
 			}

@@ -91,7 +91,7 @@ func (s *store) batch() *ingest.Batch {
 		add(&r.Exemplars, f.Exemplars[i].Ref)
 	}
 	return &ingest.Batch{
-		Source: s, Runs: s.runs, Refs: s.given, RefsOf: s.refsOf, Stored: true,
+		Source: s, Runs: s.runs, Refs: s.given, RefsOf: s.refsOf, Accepted: true,
 		Times: f.Times, Values: f.Values, Starts: f.Starts, Histograms: f.Histograms, Exemplars: f.Exemplars,
 		Metadata: slices.Clone(f.Metadata), // The limits shorten it in place.
 	}
