@@ -84,15 +84,21 @@ func normalize[T count](h histogramParts[T], lib library, maxBuckets int) error 
 // MakeQueryable changes a stored histogram so that PromQL can compute with it. Releases up to 0.8.0 have stored histograms that
 // Normalize refuses, and imports of chunks still bring them in.
 //
-// A zero threshold that is negative or NaN becomes 0, and empty spans are dropped. Buckets outside the range of indexes are added to
-// the last one inside it, whose bounds are the same: 0 or infinite. The result's layout depends only on the original layout.
-// Slices are replaced rather than modified, since iterators share them.
+// A zero threshold that is negative or NaN becomes 0, empty spans are dropped, and custom buckets lose their zero bucket.
+// Buckets outside the range of indexes are added to the last one inside it, whose bounds are the same: 0 or infinite. The result's
+// layout depends only on the original layout. Slices are replaced rather than modified, since iterators share them.
 func (s Sample) MakeQueryable() {
 	if h := s.H; h != nil && !isOrdinary(h.Schema, h.ZeroThreshold, h.CustomValues, h.PositiveSpans, h.NegativeSpans) {
 		makeQueryable(intParts(h))
+		if h.UsesCustomBuckets() {
+			h.ZeroCount = 0
+		}
 	}
 	if h := s.FH; h != nil && !isOrdinary(h.Schema, h.ZeroThreshold, h.CustomValues, h.PositiveSpans, h.NegativeSpans) {
 		makeQueryable(floatParts(h))
+		if h.UsesCustomBuckets() {
+			h.ZeroCount = 0
+		}
 	}
 }
 

@@ -126,6 +126,18 @@ func TestMakeQueryable(t *testing.T) {
 	}
 }
 
+// Prometheus panics when it iterates over such a histogram.
+func TestMakeQueryableDropsZeroBucketBesideCustomOnes(t *testing.T) {
+	ints := withBounds(counted(spans{{Length: 2}}, 1, 2), 1)
+	floats := ints.ToFloat(nil)
+	ints.ZeroCount, floats.ZeroCount = 3, 3
+
+	for _, s := range []series.Sample{{H: ints}, {FH: floats}} {
+		s.MakeQueryable()
+		require.NoError(t, s.Normalize(0))
+	}
+}
+
 func TestCompactAsPrometheus(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	for range 2000 {
