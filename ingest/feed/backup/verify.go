@@ -7,6 +7,8 @@ import (
 	"math"
 	"slices"
 
+	"github.com/prometheus/prometheus/tsdb/chunkenc"
+
 	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/ingest/feed/backup/archive"
 	"github.com/barograph-db/barograph/storage/chunk"
@@ -66,6 +68,7 @@ func partOf(s chunk.Series) feed.Partitions {
 
 // lacking returns the partitions in which the cluster lacks samples of some series, which are sorted and lie within a range.
 func (c *copier) lacking(ctx context.Context, want []chunk.Series, within archive.Range) (parts feed.Partitions, _ error) {
+	want = withoutDeltaMarkers(want)
 	if len(want) == 0 {
 		return parts, nil
 	}
@@ -95,6 +98,34 @@ func (c *copier) lacking(ctx context.Context, want []chunk.Series, within archiv
 		parts = parts.With(partOf(s))
 	}
 	return parts, nil
+}
+
+// withoutDeltaMarkers leaves out the chunks of delta histograms that have only stale markers. Downsampling drops these, and with
+// them a series that has nothing else.
+func withoutDeltaMarkers(all []chunk.Series) (kept []chunk.Series) {
+	for _, s := range all {
+		if s.Labels.IsDelta() {
+			s.Chunks = slices.DeleteFunc(slices.Clone(s.Chunks), hasOnlyStaleHistograms)
+		}
+		if len(s.Chunks) > 0 {
+			kept = append(kept, s)
+		}
+	}
+	return kept
+}
+
+func hasOnlyStaleHistograms(c chunk.Chunk) bool {
+	if c.Enc.Float() {
+		return false
+	}
+
+	it := chunk.NewIterator([]chunk.Chunk{c})
+	for it.Next() != chunkenc.ValNone {
+		if !it.Sample().Stale() {
+			return false
+		}
+	}
+	return it.Err() == nil
 }
 
 // covers reports whether some chunks, which are sorted and do not overlap, have all timestamps of others. Where either side is
