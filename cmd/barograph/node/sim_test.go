@@ -41,6 +41,10 @@ var failedSeeds = map[string][]uint64{
 		1798423000199997075, // Remote write lost samples in a series of crashes.
 		9105, 9125,          // A backup read a replica that had missed a backfill.
 	},
+	"TestLifeOfSamples": {
+		101, // Queries failed on an imported histogram with custom buckets and a zero bucket.
+		117, // A backup reported a loss after downsampling had dropped a stale marker of deltas.
+	},
 	"TestPushesUnderFaults": {
 		1798383195618739941,
 		270407, // A busy shared group was never reloaded.

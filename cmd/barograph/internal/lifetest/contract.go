@@ -178,7 +178,8 @@ func reduce(s series.Sample) (_ series.Sample, err error) {
 	return s, err
 }
 
-// compact returns a histogram without its empty buckets.
+// compact returns a histogram without its empty buckets. Prometheus' parser of scrapes does that before anything is validated, and
+// can make an invalid layout valid, even by an overflow of its offsets.
 func compact(s series.Sample) series.Sample {
 	if s.H != nil {
 		return series.Sample{H: s.H.Copy().Compact(0)}

@@ -25,12 +25,19 @@ const (
 	// storageConfig has the keys under barograph that all nodes have.
 	storageConfig = "self_scrape: {enabled: false}, retention: {time: 7d, tiers: {5m: 40d, 1h: 365d}}"
 
-	// nodeConfig needs the URL of the backups, and scrapeConfig the address of the target.
+	// nodeConfig needs the URL of the backups, and scrapeConfig a choice of the parser and the address of the target.
 	nodeConfig = `
 barograph: {` + storageConfig + `, push: {interval: 10s}, backup: {url: %q, every: 1d}}
 otlp: {translation_strategy: NoTranslation, convert_histograms_to_nhcb: true}
 `
-	scrapeConfig = "scrape_configs: [{job_name: life, scrape_interval: 1s, scrape_native_histograms: true, static_configs: [{targets: [%q]}]}]"
+	scrapeConfig = `
+scrape_configs:
+- job_name: life
+  scrape_interval: 1s
+  scrape_native_histograms: true
+  convert_classic_histograms_to_nhcb: %t
+  static_configs: [{targets: [%q]}]
+`
 )
 
 // Cluster has the nodes under test, or one standalone node. Each method returns when they are ready, and at rest.
@@ -92,7 +99,9 @@ func Run(t *testing.T, opts Options) {
 	defer serving.Wait()
 	defer target.Close()
 
-	l.cluster.Configure(fmt.Sprintf(nodeConfig+scrapeConfig, opts.BackupURL, opts.Target.Addr()))
+	// A job that converts classic histograms reads all others with Prometheus' parser too, instead of our own.
+	converts := opts.Seed/2%2 == 1
+	l.cluster.Configure(fmt.Sprintf(nodeConfig+scrapeConfig, opts.BackupURL, converts, opts.Target.Addr()))
 	l.cluster.Start()
 	for _, s := range l.schedule() {
 		opts.Note("STEP: %s", s.name)

@@ -113,7 +113,6 @@ func (src *source) verdicts(s series.Sample, now time.Time) (v [2]verdict) {
 	if !src.isExposed {
 		v[0] = timeVerdict(s.T, now)
 	} else if v[1].duty == mustRefuse {
-		// Prometheus drops the empty buckets of a scraped histogram before it validates it.
 		v[1].duty = max(mayRefuse, histogramDuty(compact(s)))
 	}
 	if src.isStored {
@@ -128,6 +127,9 @@ func (src *source) candidate(s series.Sample, isRequired bool) candidate {
 		return candidate{newStored(s), isRequired}
 	}
 
+	if src.isExposed && histogramDuty(s) == mustRefuse {
+		s = compact(s)
+	}
 	normal, _ := normalize(s) // Only the marker of a stale histogram matters, and others were refused.
 	if f := fieldsOf(s); *f.threshold == 0 && *f.schema != histogram.CustomBucketsSchema {
 		*fieldsOf(normal).threshold = src.zeroThreshold
