@@ -330,6 +330,25 @@ func TestGuardEndsEvaluation(t *testing.T) {
 	require.Equal(t, uint64(100), got.GetCardinality())
 }
 
+// One match of a long value may take as long as hundreds of short ones.
+func TestGuardChecksBeforeEachLongValue(t *testing.T) {
+	const count = 10
+	m := index.NewMem()
+	for i := range uint32(count) {
+		add(m, i, "job", "a", "v", strings.Repeat("ab", 4000)+fmt.Sprint(i))
+	}
+	for _, selector := range [][]string{{"v=~.*[cd]"}, {"job=a", "v=~.*[cd]"}} {
+		checks := 0
+		got, err := index.Select(index.Guard(m, func() error { checks++; return nil }), matchers(t, selector...))
+		require.NoError(t, err)
+		require.True(t, got.IsEmpty())
+		require.Equal(t, count, checks, selector)
+
+		_, err = index.Select(index.Guard(m, func() error { return errors.ErrUnsupported }), matchers(t, selector...))
+		require.ErrorIs(t, err, errors.ErrUnsupported, selector)
+	}
+}
+
 // Readers see complete series and sorted values while others add and remove series.
 func TestConcurrent(t *testing.T) {
 	m := index.NewMem()

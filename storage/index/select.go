@@ -15,7 +15,7 @@ import (
 func Select(src Source, ms []*labels.Matcher) (*roaring.Bitmap, error) {
 	s := selection{src: src}
 	if g, ok := src.(*guarded); ok {
-		src = g.Source
+		src, s.guard = g.Source, g
 	}
 	s.mem, _ = src.(*Mem)
 	s.names, _ = src.(nameSource)
@@ -76,6 +76,7 @@ func rank(m *labels.Matcher) int {
 // selection is an intermediate result: the series that the matchers so far have selected, nil before the first.
 type selection struct {
 	src   Source
+	guard *guarded   // the source, if it is one
 	mem   *Mem       // the source, if it also knows the labels of each series
 	names nameSource // the source, if it is one
 	left  *roaring.Bitmap
@@ -90,8 +91,7 @@ func (s *selection) apply(m *labels.Matcher) error {
 	case m.Type == labels.MatchEqual && !empty:
 		return s.keepValue(m.Name, m.Value)
 	case s.mem != nil && s.left != nil && (m.Type == labels.MatchRegexp || m.Type == labels.MatchNotRegexp) && s.left.GetCardinality() <= fewSeries:
-		s.filter(m)
-		return nil
+		return s.filter(m)
 	case empty:
 		return s.drop(m)
 	}
@@ -99,12 +99,17 @@ func (s *selection) apply(m *labels.Matcher) error {
 }
 
 // filter keeps the series whose own value of the label m matches.
-func (s *selection) filter(m *labels.Matcher) {
+func (s *selection) filter(m *labels.Matcher) error {
 	for _, id := range s.left.ToArray() {
-		if !m.Matches(s.mem.value(id, m.Name)) {
+		value := s.mem.value(id, m.Name)
+		if err := s.guard.visit(value); err != nil {
+			return err
+		}
+		if !m.Matches(value) {
 			s.left.Remove(id)
 		}
 	}
+	return nil
 }
 
 func (s *selection) keepValue(name, value string) error {

@@ -20,9 +20,12 @@ type nameSource interface {
 	WithName(name string) (*roaring.Bitmap, error)
 }
 
-// guardEvery is the number of values between two checks. A value costs at most one match of a regular expression or one
-// lookup, so that checks are a few milliseconds apart.
-const guardEvery = 128
+// The time of a lookup, and of a match of a regular expression, grows with the length of the value. So checks are apart by a number of
+// bytes: 128 short values, or one long one.
+const (
+	guardEvery     = 4 << 10
+	leastValueCost = 32
+)
 
 // Guard returns src with periodic calls of check, whose error stops the evaluation and is returned. It is not safe for
 // concurrent use.
@@ -30,20 +33,27 @@ func Guard(src Source, check func() error) Source { return &guarded{Source: src,
 
 type guarded struct {
 	Source
-	check func() error
-	asked int // number of calls of Postings
+	check     func() error
+	unchecked int // cost of the values since the last check
+}
+
+// visit counts a value that is about to be matched or looked up. g may be nil.
+func (g *guarded) visit(value string) error {
+	if g == nil {
+		return nil
+	}
+	if g.unchecked += max(len(value), leastValueCost); g.unchecked < guardEvery {
+		return nil
+	}
+	g.unchecked = 0
+	return g.check()
 }
 
 func (g *guarded) Values(name string, fn func(value string) bool) error {
-	n := 0
 	var failed error
 	err := g.Source.Values(name, func(value string) bool {
-		if n++; n%guardEvery == 0 {
-			if failed = g.check(); failed != nil {
-				return false
-			}
-		}
-		return fn(value)
+		failed = g.visit(value)
+		return failed == nil && fn(value)
 	})
 	if failed != nil {
 		return failed
@@ -52,10 +62,8 @@ func (g *guarded) Values(name string, fn func(value string) bool) error {
 }
 
 func (g *guarded) Postings(name, value string) (*roaring.Bitmap, error) {
-	if g.asked++; g.asked%guardEvery == 0 {
-		if err := g.check(); err != nil {
-			return nil, err
-		}
+	if err := g.visit(value); err != nil {
+		return nil, err
 	}
 	return g.Source.Postings(name, value)
 }
