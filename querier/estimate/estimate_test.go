@@ -6,6 +6,7 @@ import (
 	"errors"
 	"math"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/prometheus/prometheus/model/histogram"
@@ -162,6 +163,29 @@ func TestFill(t *testing.T) {
 		_, _, err = f.Fill(chunks)
 		require.ErrorIs(t, err, full)
 	}
+}
+
+func TestFillBetweenHistogramsThatAreTooWideTogether(t *testing.T) {
+	const buckets = chunk.MaxBuckets/2 + 1
+	var samples []series.Sample
+	for i := range int32(3) {
+		samples = append(samples, series.Sample{T: int64(7+100*i) * second, FH: &histogram.FloatHistogram{
+			CounterResetHint: histogram.GaugeType, Schema: 8, Count: buckets,
+			PositiveSpans:   []histogram.Span{{Offset: (i - 1) * buckets, Length: buckets}},
+			PositiveBuckets: slices.Repeat([]float64{1}, buckets),
+		}})
+	}
+
+	f := Filler{Take: func(int64) error { return nil }}
+	f.Use = Use{Need: Latest, Start: 100 * second, Step: 1, End: 100 * second, Range: fiveMinutes}
+	got, _, err := f.Fill(downsample(t, samples, fiveMinutes))
+	require.NoError(t, err)
+
+	it := chunk.NewIterator(got)
+	require.Equal(t, chunkenc.ValFloatHistogram, it.Seek(samples[0].T+1))
+	at, h := it.AtFloatHistogram(nil)
+	require.LessOrEqual(t, at, f.End)
+	require.True(t, samples[0].FH.Equals(h.Compact(0)), "the first one lasts")
 }
 
 // If a range ends with a stale marker among the raw samples, its extrapolation depends on the number of dropped histograms.

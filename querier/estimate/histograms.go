@@ -279,9 +279,11 @@ func (f *Filler) interpolate(g gap) error {
 		return nil
 	}
 	rise, _, _, err := to.Copy().Sub(from)
+	// If the buckets are incompatible, or too many for a chunk together, the first histogram lasts until the end.
+	rises := err == nil && max(len(rise.PositiveBuckets), len(rise.NegativeBuckets)) <= chunk.MaxBuckets
 	for _, p := range f.picked {
 		h := from.Copy()
-		if err == nil { // Otherwise the buckets are incompatible, and the first histogram lasts until the end.
+		if rises {
 			if h, _, _, err = h.Add(rise.Copy().Mul(float64(p.i) / float64(g.intervals))); err != nil {
 				return err
 			}

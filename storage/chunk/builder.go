@@ -302,7 +302,7 @@ func checkHistogram(schema int32, positive, negative []histogram.Span, p, n int)
 		if sum != int64(side.buckets) {
 			return histogram.ErrHistogramSpansBucketsMismatch
 		}
-		if sum > maxBuckets || index > 1<<31-1 {
+		if sum > MaxBuckets || index > 1<<31-1 {
 			return fmt.Errorf("histogram of %d buckets up to index %d", sum, index)
 		}
 	}

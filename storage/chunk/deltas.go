@@ -129,7 +129,7 @@ func addable(a, b *histogram.FloatHistogram) bool {
 	if a.UsesCustomBuckets() || b.UsesCustomBuckets() {
 		return a.Schema == b.Schema && histogram.CustomBucketBoundsMatch(a.CustomValues, b.CustomValues)
 	}
-	return len(a.PositiveBuckets)+len(a.NegativeBuckets)+len(b.PositiveBuckets)+len(b.NegativeBuckets) <= maxBuckets
+	return len(a.PositiveBuckets)+len(a.NegativeBuckets)+len(b.PositiveBuckets)+len(b.NegativeBuckets) <= MaxBuckets
 }
 
 // appendMissingSums appends the wanted histograms and sums of theirs that no sum of ours contains.

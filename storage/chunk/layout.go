@@ -104,8 +104,8 @@ func cutSpans(b *[]byte) ([]histogram.Span, int, error) {
 			return nil, 0, corruptf("span after %d", offset)
 		}
 		length, ok := cutUvarint(b)
-		if !ok || length > maxBuckets || buckets+length > maxBuckets {
-			return nil, 0, corruptf("histogram of more than %d buckets", maxBuckets)
+		if !ok || length > MaxBuckets || buckets+length > MaxBuckets {
+			return nil, 0, corruptf("histogram of more than %d buckets", MaxBuckets)
 		}
 		buckets += length
 		spans[i] = histogram.Span{Offset: int32(offset), Length: uint32(length)}

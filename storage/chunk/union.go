@@ -15,8 +15,8 @@ import (
 // histogram may have, or with offsets that have overflowed. Readers get the original samples back by dropping the empty buckets.
 
 const (
-	// maxBuckets limits the buckets of a histogram on each side, far above what clients send.
-	maxBuckets = 1 << 16
+	// MaxBuckets limits the buckets of a histogram on each side, far above what clients send.
+	MaxBuckets = 1 << 16
 	// maxOvergrownBuckets limits those of a chunk. None has more, since a chunk is closed at maxChunkBytes, and each of its buckets
 	// takes a bit in each sample.
 	maxOvergrownBuckets = 1 << 18
@@ -108,7 +108,7 @@ func overgrownSpans(spans []histogram.Span) bool {
 		buckets += int64(span.Length)
 		end += int64(span.Offset) + int64(span.Length)
 	}
-	return buckets > maxBuckets || end > math.MaxInt32
+	return buckets > MaxBuckets || end > math.MaxInt32
 }
 
 // overgrown reports whether c is a chunk of tsdb/chunkenc whose layout no Builder would make.
