@@ -23,6 +23,10 @@ func (a *API) deleteSeries(r request) (response, error) {
 	if a.opts.Admin.Delete == nil {
 		return response{}, fail(notFound, errNotHere)
 	}
+	// If start or end were overlooked, all samples would be deleted.
+	if err := r.requireOnly("match[]", "start", "end"); err != nil {
+		return response{}, err
+	}
 	if len(r.form["match[]"]) == 0 {
 		return response{}, fail(badData, errors.New("no match[] parameter provided"))
 	}

@@ -50,6 +50,38 @@ func TestOptionsHasNoCORS(t *testing.T) {
 	require.Empty(t, resp.Header.Get("Access-Control-Allow-Origin"))
 }
 
+// Each request tries to limit a deletion, in a way that the API does not understand.
+func TestDeletionOverlooksNoParameter(t *testing.T) {
+	const (
+		encoded = "application/x-www-form-urlencoded"
+		file    = "--b\r\nContent-Disposition: form-data; name=\"end\"; filename=\"end\"\r\n\r\n2\r\n--b--\r\n"
+	)
+	s := serve(t, fixture(t), nil)
+	send := func(query, contentType, body string) response {
+		req, err := http.NewRequest(http.MethodPost, s.URL+"/api/v1/admin/tsdb/delete_series?match[]=up"+query, strings.NewReader(body))
+		require.NoError(t, err)
+		req.Header.Set("Content-Type", contentType)
+		return s.do(t, req)
+	}
+	for _, c := range []struct{ query, contentType, body, want string }{
+		{"", "application/json", `{"end":2}`, "the body is not a form"},
+		{"", "text/plain", "end=2", "the body is not a form"},
+		{"", "", "end=2", "the body is not a form"},
+		{"", encoded, `{"end":2}`, "unknown parameter"},
+		{"", encoded, "\x1f\x8b\x08", "uncompressed form"},
+		{"&to=2", "", "", `unknown parameter \"to\"`},
+		{"", "multipart/form-data; boundary=b", file, "the form has a file"},
+	} {
+		resp := send(c.query, c.contentType, c.body)
+		require.Equal(t, http.StatusBadRequest, resp.StatusCode, c)
+		require.Contains(t, resp.body, c.want)
+	}
+	require.Empty(t, s.calls)
+
+	require.Equal(t, http.StatusNoContent, send("&end=2", "application/json", "").StatusCode)
+	require.Equal(t, http.StatusNoContent, send("", "multipart/form-data; boundary=b", strings.Replace(file, `; filename="end"`, "", 1)).StatusCode)
+}
+
 func TestAdmin(t *testing.T) {
 	s := serve(t, fixture(t), nil)
 	require.Equal(t, 204, s.post(t, "POST", `/api/v1/admin/tsdb/delete_series?match[]=up&match[]={a=~"x.*"}&start=1&end=2`).StatusCode)

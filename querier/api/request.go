@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/prometheus/common/model"
@@ -75,6 +76,25 @@ func (b *accountedBody) Read(p []byte) (int, error) {
 }
 
 func (r request) value(name string) string { return r.form.Get(name) }
+
+// requireOnly fails if a request has anything but these parameters: another one, a file, or a body that is not a form.
+func (r request) requireOnly(names ...string) error {
+	for name := range r.form {
+		if !slices.Contains(names, name) {
+			return failf(badData, "unknown parameter %.50q: use only %s, in the URL or an uncompressed form", name, strings.Join(names, ", "))
+		}
+	}
+	if r.MultipartForm != nil {
+		if len(r.MultipartForm.File) > 0 {
+			return fail(badData, errors.New("the form has a file: send parameters as fields"))
+		}
+		return nil
+	}
+	if _, err := io.ReadFull(r.Body, make([]byte, 1)); !errors.Is(err, io.EOF) {
+		return fail(badData, errors.New("the body is not a form: send it as application/x-www-form-urlencoded or multipart/form-data"))
+	}
+	return nil
+}
 
 // limit returns the parameter limit; 0 is none.
 func (r request) limit() (int, error) {
