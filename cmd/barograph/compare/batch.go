@@ -115,7 +115,7 @@ func (s *server) samplesOf(ctx context.Context, metric string, t *total, over sp
 // noSeries is the key of an entry without samples, which still tells whether the time is downsampled. No labels are encoded so.
 const noSeries = "none"
 
-// readSamples returns the raw samples of the selected series, by their labels without the name.
+// readSamples returns the raw samples of the selected series, by their labels without metadata.
 func (s *server) readSamples(ctx context.Context, ms selector, over span) (map[string]*rawSamples, error) {
 	// Servers disagree on whether a range includes its start, so it begins early and the caller cuts the result. VictoriaMetrics
 	// also parses durations as floats, and may lose a millisecond.
@@ -131,7 +131,7 @@ func (s *server) readSamples(ctx context.Context, ms selector, over span) (map[s
 
 	found := map[string]*rawSamples{noSeries: {over: over, width: r.width}}
 	for _, one := range r.series {
-		key := string(withoutName(one.labels).Bytes(nil))
+		key := string(withoutMetadata(one.labels).Bytes(nil))
 		if found[key] == nil {
 			found[key] = &rawSamples{over: over, width: r.width}
 		}

@@ -24,6 +24,13 @@ func TestMain(m *testing.M) {
 
 // oneSeries answers as a server with one sample of the metric m. intercept may answer the queries for its count instead.
 func oneSeries(t *testing.T, intercept func(http.ResponseWriter) bool) Server {
+	return oneMetric(t, func(w http.ResponseWriter, query string) bool {
+		return strings.HasPrefix(query, "count_over_time({") && intercept != nil && intercept(w)
+	})
+}
+
+// oneMetric is oneSeries with an intercept that may answer any query.
+func oneMetric(t *testing.T, intercept func(w http.ResponseWriter, query string) bool) Server {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		query := r.FormValue("query")
 		switch {
@@ -35,7 +42,7 @@ func oneSeries(t *testing.T, intercept func(http.ResponseWriter) bool) Server {
 			fmt.Fprint(w, `{"status":"success","data":{}}`)
 		case query == "" || strings.HasPrefix(query, "label_set"):
 			http.Error(w, "unknown", http.StatusBadRequest)
-		case strings.HasPrefix(query, "count_over_time({") && intercept != nil && intercept(w):
+		case intercept(w, query):
 		default:
 			fmt.Fprint(w, `{"status":"success","data":{"result":[{"metric":{},"value":[1,"1"]}]}}`)
 		}
@@ -58,6 +65,28 @@ func compareWith(t *testing.T, source Server) (findings []Finding, summary Summa
 	}
 	require.NoError(t, json.Unmarshal([]byte(out.String()), &report), out.String())
 	return report.Findings, report.Summary, err
+}
+
+// Totals lack these labels, and raw samples have them. A sum of NaN makes the comparison read those.
+func TestSeriesWithMetadataLabels(t *testing.T) {
+	withMetadata := func(w http.ResponseWriter, query string) bool {
+		const labels = `{"__name__":"m","__temporality__":"delta","__type__":"gauge","__unit__":"seconds"}`
+		switch {
+		case strings.HasPrefix(query, "sum_over_time"):
+			fmt.Fprint(w, `{"status":"success","data":{"result":[{"metric":{},"value":[1,"NaN"]}]}}`)
+		case strings.HasPrefix(query, "{"):
+			fmt.Fprintf(w, `{"status":"success","data":{"result":[{"metric":%s,"values":[[%d,"NaN"]]}]}}`, labels, (day+2*hour)/1000-1)
+		default:
+			return false
+		}
+		return true
+	}
+
+	var out strings.Builder
+	opts := Options{Source: oneMetric(t, withMetadata), Barograph: oneMetric(t, withMetadata), Start: utc(day + hour), End: utc(day + 2*hour)}
+	_, err := Run(t.Context(), opts, NewJSONPrinter(&out))
+	require.NoError(t, err)
+	require.NotContains(t, out.String(), "fewer samples")
 }
 
 func TestTemporaryFailuresAreRetried(t *testing.T) {

@@ -9,6 +9,9 @@ import (
 
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
+	"github.com/prometheus/prometheus/schema"
+
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 // ownJob is the job of the metrics that a Barograph node stores about itself.
@@ -170,4 +173,9 @@ func withoutName(ls labels.Labels) labels.Labels {
 		return ls
 	}
 	return labels.NewBuilder(ls).Del(model.MetricNameLabel).Labels()
+}
+
+// withoutMetadata drops the labels that functions such as count_over_time drop, so that raw samples can be matched with their results.
+func withoutMetadata(ls labels.Labels) labels.Labels {
+	return ls.DropReserved(func(name string) bool { return schema.IsMetadataLabel(name) || name == series.TemporalityLabel })
 }

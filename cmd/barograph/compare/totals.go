@@ -14,7 +14,7 @@ import (
 
 // total summarizes the samples of one series in one server.
 type total struct {
-	labels labels.Labels // without the name
+	labels labels.Labels // without metadata, such as the name
 	count  int64
 	// sum is that of the floats, or of the sums of the histograms.
 	sum float64
@@ -30,7 +30,7 @@ type total struct {
 type totals map[string]*total
 
 func (ts totals) of(ls labels.Labels) *total {
-	ls = withoutName(ls)
+	ls = withoutMetadata(ls)
 	key := string(ls.Bytes(nil))
 	if ts[key] == nil {
 		ts[key] = &total{labels: ls}
