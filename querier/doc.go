@@ -63,8 +63,8 @@
 // a query or one of its slices, and in package wire for a partial result. So only complete results are merged, joined or cached. A query
 // that has outlasted the slot for small queries then starts again (execution.go).
 //
-// No loop may run for long without checking the context. promql does not check it between the steps of a range function, so these
-// functions do that themselves (interruptible.go).
+// No loop may run for long without checking the context. promql does not check it between the steps of a range function, or while it
+// sorts by labels, so these functions do that themselves (interruptible.go).
 //
 // # Panics
 //
@@ -94,7 +94,7 @@
 // # Files
 //
 //	The engine      engine, options, errors, metrics, deprecated; apart (an engine with its own queues)
-//	A query         query, execution, finished, limited, cost, interruptible; lists (parsing); active (the file that survives a crash)
+//	A query         query, execution, finished, limited, cost, interruptible, sortbylabel; lists (parsing); active (the file that survives a crash)
 //	Its text        scan, nesting, regex, tree
 //	Queues          gate, gates, lane, queue, flights
 //	Memory          budget, consumers, waitlist, weigh, watch

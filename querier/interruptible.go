@@ -3,6 +3,7 @@ package querier
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 
 	"github.com/prometheus/prometheus/promql"
@@ -30,42 +31,40 @@ func init() {
 			continue
 		}
 		promql.FunctionCalls[name] = func(v []promql.Vector, m promql.Matrix, args parser.Expressions, h *promql.EvalNodeHelper) (promql.Vector, annotations.Annotations) {
-			if err := interruptionOf(args); err != nil {
-				panic(err) // This is how promql's own functions fail.
-			}
+			failIfInterrupted(args)
 			return evaluate(v, m, args, h)
 		}
 	}
+	maps.Copy(promql.FunctionCalls, labelSorts)
 }
 
 func takesRange(f *parser.Function) bool { return slices.Contains(f.ArgTypes, parser.ValueTypeMatrix) }
 
-// makeInterruptible lets the range functions of an expression fail once the context has ended.
+// makeInterruptible lets the range functions and labelSorts of an expression fail once the context has ended.
 func makeInterruptible(ctx context.Context, expr parser.Expr) {
 	parser.Inspect(expr, func(node parser.Node, _ []parser.Node) error {
-		if call, ok := node.(*parser.Call); ok && takesRange(call.Func) {
+		if call, ok := node.(*parser.Call); ok && (takesRange(call.Func) || labelSorts[call.Func.Name] != nil) {
 			call.Args = append(slices.Clip(call.Args), &contextArgument{ctx: ctx})[:len(call.Args)]
 		}
 		return nil
 	})
 }
 
-// interruptionOf returns promql's error if the query of a call has ended.
-func interruptionOf(args parser.Expressions) error {
+// failIfInterrupted panics with promql's error if the query of a call has ended. This is how promql's own functions fail.
+func failIfInterrupted(args parser.Expressions) {
 	if cap(args) == len(args) {
-		return nil
+		return
 	}
 	carrier, ok := args[:len(args)+1][len(args)].(*contextArgument)
 	if !ok {
-		return nil
+		return
 	}
 
 	const where = "expression evaluation"
 	switch err := carrier.ctx.Err(); {
-	case err == nil:
-		return nil
 	case errors.Is(err, context.DeadlineExceeded):
-		return promql.ErrQueryTimeout(where)
+		panic(promql.ErrQueryTimeout(where))
+	case err != nil:
+		panic(promql.ErrQueryCanceled(where))
 	}
-	return promql.ErrQueryCanceled(where)
 }

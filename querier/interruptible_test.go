@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/prometheus/model/histogram"
 	"github.com/prometheus/prometheus/promql"
 	"github.com/prometheus/prometheus/promql/parser"
 	"github.com/prometheus/prometheus/tsdb/chunkenc"
@@ -91,6 +92,12 @@ func TestColumnsStopWithinASeries(t *testing.T) {
 	add("old", math.MaxInt64, random)
 	add("infinite", math.MinInt64, func(int) series.Sample { return series.Sample{V: math.Inf(1)} })
 	add("native", math.MinInt64, func(i int) series.Sample { return series.Sample{FH: nativeOf(float64(100*(i%10)), false)} })
+	add("wide", math.MinInt64, func(int) series.Sample {
+		const buckets = 256
+		return series.Sample{FH: &histogram.FloatHistogram{
+			Count: buckets, PositiveSpans: []histogram.Span{{Length: buckets}}, PositiveBuckets: slices.Repeat([]float64{1}, buckets),
+		}}
+	})
 	sortSeries(store.series)
 
 	e := openChurnEngine(t, store, querier.Options{Features: []string{"promql-experimental-functions"}})
@@ -112,6 +119,8 @@ func TestColumnsStopWithinASeries(t *testing.T) {
 		"rate(native[10d])",
 		"resets(native[10d])",
 		"quantile(0.5, gauge)",
+		"histogram_stddev(wide)",
+		"sum(wide)",
 	} {
 		t.Run(expr, func(t *testing.T) {
 			// run cancels the query at one of its checks, and returns how many it has made.

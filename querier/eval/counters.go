@@ -61,7 +61,7 @@ func (x *extrapolation) each(out []float64, from, to int) {
 			if int(m) > last {
 				break
 			}
-			if x.givesUp(1) {
+			if x.GivesUp(1) {
 				return
 			}
 			diff += x.values[m-1]

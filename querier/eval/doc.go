@@ -32,7 +32,8 @@
 // A value is a float or a native histogram. Mappings, joins with floats, set operations, sums and the functions of histograms take both.
 //
 // A run whose context has ended always fails (run.work). An operator therefore need not report that it has stopped early. The context
-// is checked before each series, and within a series by the functions whose time depends on the length of their windows (work.givesUp).
+// is checked before each series, and within a series by the functions whose time depends on the length of their windows or the width of
+// histograms (partial.Pace).
 //
 // # Computing on several nodes
 //

@@ -183,8 +183,8 @@ func (e *scanCursor) evalDownsampled(s *input) (partial.Values, error) {
 		return partial.Values{}, err
 	}
 	seen := f.eval(x, w, e.floats, nil)
-	if w.stopped != nil {
-		return partial.Values{}, w.stopped
+	if w.Stopped != nil {
+		return partial.Values{}, w.Stopped
 	}
 	if e.steps != nil {
 		e.steps.within(s.span).see(x, w, e.floats)
@@ -317,7 +317,7 @@ func (f *downsampled) eval(x *scan, w *work, out []float64, summary *chunk.Windo
 		if first == last && summary == nil {
 			continue
 		}
-		if w.givesUp(last - first + int(w.hi[i]-w.lo[i])) {
+		if w.GivesUp(last - first + int(w.hi[i]-w.lo[i])) {
 			break
 		}
 		seen += int64(last - first)

@@ -139,7 +139,7 @@ func (f *function) ofMarkedRanges(w *work, out []float64) {
 				resets = resets[1:]
 			}
 			for j := 0; j < len(resets) && resets[j] < end; j++ {
-				if w.givesUp(1) {
+				if w.GivesUp(1) {
 					return
 				}
 				lost += values[resets[j]-1]

@@ -259,8 +259,8 @@ func (r *histogramRates) eval(steps Statistics) ([]*histogram.FloatHistogram, ta
 			marks = marks[1:]
 		}
 		within, _ := slices.BinarySearch(marks, hi)
-		if w.givesUp((1 + within) * int(r.weights[hi]-r.weights[hi-1])) {
-			return nil, t, w.stopped
+		if w.GivesUp((1 + within) * int(r.weights[hi]-r.weights[hi-1])) {
+			return nil, t, w.Stopped
 		}
 		h := r.results.own(step)
 		if err := r.increase(h, lo, hi-1, marks[:within]); err != nil {

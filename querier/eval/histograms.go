@@ -47,7 +47,7 @@ func (x *scan) takesHistograms(r *run) bool {
 // mixed evaluates the series with histograms that histogramRates can't, such as those that also have floats. It reads them sample by
 // sample, and calls the engine's functions, whose results are exact in all cases.
 type mixed struct {
-	work     *work // only for givesUp
+	work     *work // only for GivesUp
 	scan     *scan
 	grid     Grid
 	lookback int64
@@ -252,8 +252,8 @@ func (m *mixed) apply(s *input, out []float64) error {
 			continue
 		}
 		matrix[0].Floats, matrix[0].Histograms = floats[:nextF:nextF], histograms[:nextH:nextH]
-		if samples := m.count(i, matrix[0], seen); m.work.givesUp(int(samples)) {
-			return m.work.stopped
+		if samples := m.count(i, matrix[0], seen); m.work.GivesUp(int(samples)) {
+			return m.work.Stopped
 		}
 		seen = end
 		vector, annos := m.call(nil, matrix, m.args, &m.helper)

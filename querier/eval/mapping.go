@@ -48,13 +48,17 @@ func (m *mapping) apply(values partial.Values, numbers []float64) {
 }
 
 // applyToHistograms replaces the histograms with floats, or with scaled copies in a column.
-func (m *mapping) applyToHistograms(values *partial.Values, numbers []float64, scaled *histogramColumn) error {
+func (m *mapping) applyToHistograms(values *partial.Values, numbers []float64, scaled *histogramColumn, pace *partial.Pace) error {
 	histograms := values.Histograms
 	if m.ofHistogram != nil {
 		for i, h := range histograms {
-			if h != nil {
-				values.Floats[i] = m.ofHistogram(h)
+			if h == nil {
+				continue
 			}
+			if pace.GivesUpBefore(h) {
+				return pace.Stopped
+			}
+			values.Floats[i] = m.ofHistogram(h)
 		}
 		values.Histograms = nil
 		return nil
@@ -332,7 +336,7 @@ func (w *worker) applyMappings(values *partial.Values) (kept bool, err error) {
 		if values.Histograms == nil {
 			continue
 		}
-		if err := m.applyToHistograms(values, w.numbers[i], &w.scaled); err != nil {
+		if err := m.applyToHistograms(values, w.numbers[i], &w.scaled, &w.pace); err != nil {
 			return false, err
 		}
 	}

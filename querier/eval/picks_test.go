@@ -1,7 +1,6 @@
 package eval
 
 import (
-	"context"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -88,7 +87,7 @@ func TestPicksAreEnough(t *testing.T) {
 func newTestWork(x *windowFunction, g Grid) *work {
 	w := &work{
 		lo: make([]int32, g.Steps), hi: make([]int32, g.Steps), ends: make([]int64, g.Steps),
-		step: g.Step, window: x.window, seconds: x.seconds, interrupted: context.Background().Err,
+		step: g.Step, window: x.window, seconds: x.seconds,
 	}
 	for i := range w.ends {
 		w.ends[i] = g.Start + int64(i)*g.Step

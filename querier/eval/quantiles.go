@@ -28,7 +28,7 @@ func (w *work) slide(do func(step int, sorted []float64), out []float64) {
 			out[i] = partial.Absent
 			continue
 		}
-		if w.givesUp(int(hi - lo)) {
+		if w.GivesUp(int(hi - lo)) {
 			break
 		}
 

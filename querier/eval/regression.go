@@ -43,7 +43,7 @@ func (w *work) fit(out []float64, zero func(i int) int64, result func(slope, at 
 			}
 			continue
 		}
-		if w.givesUp(len(values)) {
+		if w.GivesUp(len(values)) {
 			return
 		}
 		if even := i >= w.even.from && i < w.even.to; !even || !again { // within the stretch, all windows have the same abscissas

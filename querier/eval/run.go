@@ -127,6 +127,7 @@ func (r *run) open(ctx context.Context) (err error) {
 	}
 
 	r.agg, r.interrupted, r.pool = agg, r.params.Helpers.checker(ctx), r.params.Pool(ctx)
+	r.agg.Interrupted = r.interrupted
 	r.arena = labelArena{take: r.params.Take}
 	r.relabeler = relabeler{relabels: x.relabels, take: r.params.Take, interrupted: r.interrupted}
 	r.grouping, r.groups = x.groupFilter(), newLabelSets(&r.arena, 0)

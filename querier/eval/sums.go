@@ -77,7 +77,7 @@ func (w *work) summed(out []float64, of func(sum, n float64) float64, exact func
 			out[i] = partial.Absent
 		} else if sum, ok := w.sumOf(lo, hi, least); ok {
 			out[i] = of(sum, float64(hi-lo))
-		} else if w.givesUp(int(hi - lo)) {
+		} else if w.GivesUp(int(hi - lo)) {
 			return
 		} else {
 			out[i] = exact(w.values[lo:hi])

@@ -166,5 +166,5 @@ func (w *work) eval(x *windowFunction, out []float64) error {
 		return err
 	}
 	x.kernel(w, out)
-	return w.stopped
+	return w.Stopped
 }

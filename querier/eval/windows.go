@@ -56,7 +56,7 @@ func windowed(least int, f func(vs []float64) float64) kernel {
 	return func(w *work, out []float64) {
 		for i, hi := range w.hi {
 			seen := w.values[w.lo[i]:hi]
-			if w.givesUp(len(seen)) {
+			if w.GivesUp(len(seen)) {
 				return
 			}
 			out[i] = partial.Absent

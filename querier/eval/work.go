@@ -35,10 +35,8 @@ type work struct {
 	innerLo, innerHi []int32
 	lefts            []float64
 
-	// These let a slow function give up in the middle of a series: see givesUp.
-	interrupted func() error
-	unchecked   int   // samples since the last call of interrupted
-	stopped     error // its result
+	// Each function whose time grows with both the steps and the length of their windows asks it before each step.
+	partial.Pace
 }
 
 // works are reused by later queries: a day of a single series takes 100 KB, and clearing that takes as long as a tenth of the
@@ -55,7 +53,7 @@ type stepRange struct{ from, to, stride int }
 // newWork returns the work for a function. The caller must release it.
 func newWork(f *windowFunction, g Grid, lookback int64, interrupted func() error) *work {
 	w, steps := works.Get().(*work), g.Steps
-	w.even, w.interrupted, w.unchecked, w.stopped = stepRange{}, interrupted, 0, nil
+	w.even, w.Pace = stepRange{}, partial.Pace{Interrupted: interrupted}
 	w.step, w.window, w.offset, w.seconds = g.Step, f.reach(lookback), f.windowOffset(g, lookback), f.seconds
 	w.behind, w.ahead = f.margins(lookback)
 	w.lo, w.hi, w.allEnds = resized(w.lo, steps), resized(w.hi, steps), resized(w.allEnds, steps)
@@ -63,17 +61,6 @@ func newWork(f *windowFunction, g Grid, lookback int64, interrupted func() error
 		w.allEnds[i] = g.time(i) - w.offset
 	}
 	return w
-}
-
-// givesUp counts the samples that a function is about to visit for one step, and reports whether the run has been interrupted. The
-// function must then return, and its values are discarded. Each function whose time grows with both the steps and the length of
-// their windows calls it.
-func (w *work) givesUp(samples int) bool {
-	const checkEvery = 1024 // samples
-	if w.unchecked += samples; w.unchecked >= checkEvery {
-		w.unchecked, w.stopped = 0, w.interrupted()
-	}
-	return w.stopped != nil
 }
 
 // setSpan selects the steps of the next series.
@@ -96,7 +83,7 @@ func (w *work) release() {
 	}
 	clear(w.spans[:cap(w.spans)])
 	w.columns = columns{times: w.times[:0], values: w.values[:0], spans: w.spans[:0]}
-	w.interrupted, w.stopped = nil, nil
+	w.Pace = partial.Pace{}
 	works.Put(w)
 }
 

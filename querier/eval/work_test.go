@@ -1,7 +1,6 @@
 package eval
 
 import (
-	"context"
 	"math"
 	"math/rand/v2"
 	"testing"
@@ -15,7 +14,7 @@ func randomWork(rng *rand.Rand) *work {
 	n, steps := rng.IntN(40), 1+rng.IntN(30)
 	w := &work{
 		lo: make([]int32, steps), hi: make([]int32, steps), ends: make([]int64, steps),
-		step: distance * (1 + rng.Int64N(3)), window: 1 + rng.Int64N(100), interrupted: context.Background().Err,
+		step: distance * (1 + rng.Int64N(3)), window: 1 + rng.Int64N(100),
 	}
 	if rng.IntN(8) == 0 {
 		w.step++

@@ -18,6 +18,7 @@ type worker struct {
 	spare   []float64   // for the values of a duplicate
 
 	scaled      histogramColumn // for the results of mappings
+	pace        partial.Pace    // of the mappings
 	summedBytes int64           // taken for the histograms of the current group
 }
 
@@ -40,7 +41,7 @@ type done struct {
 
 // piece evaluates the series with these numbers.
 func (r *run) piece(ctx context.Context, order []int32) (*piece, error) {
-	w := worker{run: r, result: &piece{}, scaled: histogramColumn{take: r.params.Take}}
+	w := worker{run: r, result: &piece{}, scaled: histogramColumn{take: r.params.Take}, pace: partial.Pace{Interrupted: r.interrupted}}
 	if len(order) == 0 {
 		return w.result, nil
 	}

@@ -45,6 +45,8 @@ type Aggregate struct {
 	Steps int
 	// Params are, for each step, k of TopK and BottomK and phi of Quantile.
 	Params []float64
+	// Interrupted, which may be nil, lets a column give up on a sum of histograms. It then has no results.
+	Interrupted func() error
 }
 
 // TakesParam reports whether the aggregation has a parameter.

@@ -15,6 +15,7 @@ func (c *Column) addHistograms(at int, hs []*histogram.FloatHistogram) {
 	if c.histograms == nil && (c.Op == Sum || c.Op == Avg) {
 		c.histograms = make([]total, c.span.Len())
 	}
+	pace := Pace{Interrupted: c.Interrupted}
 	for i, h := range hs {
 		if h == nil {
 			continue
@@ -22,6 +23,10 @@ func (c *Column) addHistograms(at int, hs []*histogram.FloatHistogram) {
 		i += at
 		switch c.Op {
 		case Sum, Avg:
+			if pace.GivesUpBefore(h) {
+				c.refused = true
+				return
+			}
 			c.addHistogram(i, h)
 		case Count:
 			c.count(i, 1)
