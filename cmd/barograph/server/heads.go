@@ -176,7 +176,7 @@ func (c *headConn) refuse(refusal *Refusal) error {
 			_ = c.CloseWrite()
 		}
 	}
-	c.Close()
+	_ = c.Close() // The refusal is what the caller must know.
 	return refusal
 }
 
@@ -242,7 +242,7 @@ func followState(conn net.Conn, state http.ConnState) {
 	case state == http.StateIdle:
 		// An interruption cancels the context of the connection, so no other request may use that.
 		if held := c.claim.Load(); held != nil && held.received() != nil {
-			c.Close()
+			_ = c.Close() // Nobody could act on an error.
 		}
 		c.size = 0
 		c.release()

@@ -97,7 +97,7 @@ func Run(t *testing.T, opts Options) {
 	var serving sync.WaitGroup
 	serving.Go(func() { _ = target.Serve(opts.Target) }) // It ends by being closed.
 	defer serving.Wait()
-	defer target.Close()
+	defer func() { l.must(target.Close(), "close the target") }()
 
 	// A job that converts classic histograms reads all others with Prometheus' parser too, instead of our own.
 	converts := opts.Seed/2%2 == 1

@@ -128,10 +128,10 @@ func (l *life) readBlocks(dir string) contents {
 func (l *life) readBlock(dir string, into contents) {
 	indexFile, err := index.NewFileReader(filepath.Join(dir, "index"), index.DecodePostingsRaw)
 	l.must(err, "open an index")
-	defer indexFile.Close()
+	defer func() { l.must(indexFile.Close(), "close an index") }()
 	chunkFiles, err := chunks.NewDirReader(filepath.Join(dir, "chunks"), nil)
 	l.must(err, "open the chunks of a block")
-	defer chunkFiles.Close()
+	defer func() { l.must(chunkFiles.Close(), "close the chunks of a block") }()
 
 	postings := indexFile.PostingsForAllLabelValues(l.t.Context(), "group")
 	for postings.Next() {
