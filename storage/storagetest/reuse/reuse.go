@@ -57,7 +57,8 @@ func Damage(r *rand.Rand, encoded []byte) []byte {
 		return damaged
 	}
 
-	switch at := r.IntN(len(damaged)); r.IntN(6) {
+	at := r.IntN(len(damaged))
+	switch r.IntN(6) {
 	case 0:
 		damaged = damaged[:at]
 	case 1:

@@ -233,7 +233,8 @@ func (g generator) setTimes(samples []series.Sample, disorder bool) {
 	const none, fixed, previous = 0, 1, 2
 	starts := pick(g, none, none, fixed, previous, -1)
 	for i := range samples {
-		switch s := &samples[i]; starts {
+		s := &samples[i]
+		switch starts {
 		case none:
 		case fixed:
 			s.ST = era - 1000
