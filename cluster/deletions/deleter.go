@@ -153,6 +153,9 @@ func (d *Deleter) Last() uint64 {
 	return last
 }
 
+// UnderWay reports whether a living node has yet to carry out a deletion that this node knows of.
+func (d *Deleter) UnderWay() bool { return len(d.behind(d.Last(), d.done())) > 0 }
+
 // IsBehind reports whether a node, which may be this one, has yet to carry out a deletion that this node knows of.
 func (d *Deleter) IsBehind(id placement.NodeID) bool { return d.done()(id) < d.Last() }
 

@@ -31,7 +31,7 @@ func (s *stack) openBackup(*scope) error {
 		Followed: func() []string { return site.Followed(s.states.standby.Cursor()) },
 		Drill:    func() bool { return s.states.standby.Cursor().Site.Drill },
 		Changes:  s.changes, Store: s.feedStore(), Catalog: s.readCatalog,
-		Retention: s.feedRetention, Corrections: s.states.merge.Corrections,
+		Retention: s.feedRetention, Corrections: s.states.merge.Corrections, Deleting: s.isDeleting,
 		KeptFrom: s.db.KeptFrom, Expired: s.states.retention.History, Slowdown: s.admission.Slowdown, Logger: s.logger, Registerer: s.registry,
 	}
 	if s.member != nil {

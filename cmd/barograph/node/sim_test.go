@@ -44,6 +44,8 @@ var failedSeeds = map[string][]uint64{
 	"TestLifeOfSamples": {
 		101, // Queries failed on an imported histogram with custom buckets and a zero bucket.
 		117, // A backup reported a loss after downsampling had dropped a stale marker of deltas.
+
+		1799490955422270816, // A backup reported a loss while samples were being deleted.
 	},
 	"TestPushesUnderFaults": {
 		1798383195618739941,

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/barograph-db/barograph/cluster"
@@ -79,7 +80,8 @@ type stack struct {
 	backup      *backup.Backup // nil on a standby
 	sender      *sender.Sender // nil on a standby
 	remoteWrite *sender.Manager
-	erase       eraser // deletes samples on all nodes
+	erase       eraser       // deletes samples on all nodes
+	deleting    atomic.Int64 // counts the deletions that this node has begun, and has yet to record
 
 	routes     []route
 	background []func(context.Context) error // runs until the last write has its response

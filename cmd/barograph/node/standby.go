@@ -177,11 +177,18 @@ type eraser func(ctx context.Context, mint, maxt int64, ms ...*labels.Matcher) e
 
 // deleteSeries deletes samples, and has the standbys of this region do the same.
 func (s *stack) deleteSeries(ctx context.Context, mint, maxt int64, ms ...*labels.Matcher) error {
+	s.deleting.Add(1)
+	defer s.deleting.Add(-1)
 	began := s.clock.Now() // A backup that is written during the deletion may already lack the samples.
 	if err := s.erase(ctx, mint, maxt, ms...); err != nil {
 		return err
 	}
 	return s.replication.RecordDeletion(ctx, began, feed.Deletion{Span: series.Span{Mint: mint, Maxt: maxt}, Matchers: ms})
+}
+
+// isDeleting reports whether samples may be missing because of a deletion that is not recorded yet.
+func (s *stack) isDeleting() bool {
+	return s.deleting.Load() > 0 || s.member != nil && s.member.deleter.UnderWay()
 }
 
 // replicateDeletion repeats a deletion of the primary. If this site has backups from its own time as the primary, it records the

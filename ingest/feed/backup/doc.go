@@ -51,7 +51,7 @@
 // # Deletions
 //
 // A deletion starts a round, and is stored in the catalog. It hides the samples of segments that were read before it, until
-// a comparison replaces them.
+// a comparison replaces them. A comparison that misses samples while a deletion is under way is repeated once that is recorded.
 //
 // # Losses
 //

@@ -318,7 +318,8 @@ func TestClockJumps(t *testing.T) {
 			w.delete(seriesName(2), past(3*days, 0))
 			want := kept.with(w.truth())
 			delete(want, seriesName(2))
-			require.Equal(w.t, time.Now().UTC(), w.now(0).Time)
+			right := w.now(0).Time
+			require.Equal(w.t, time.Now().UTC(), right)
 			w.requireSame(want, w.restored(math.MaxInt64))
 			w.requireSame(want, w.restored(time.Now().UnixMilli()))
 

@@ -40,6 +40,24 @@ func TestDeletionAfterALoss(t *testing.T) {
 	}
 }
 
+// A deletion is recorded when all nodes have carried it out, which may take minutes.
+func TestDeletionUnderWayIsNoLoss(t *testing.T) {
+	for takes, isExplained := range map[time.Duration]bool{time.Minute: true, 2 * deletionWait: false} {
+		inWorld(t, 2, func(w *world) {
+			w.backedUp()
+			w.deleting.Store(true)
+			w.remove(seriesName(0), past(3*days, days))
+			recording := time.AfterFunc(takes, func() {
+				w.record(seriesName(0), past(3*days+takes, days))
+				w.deleting.Store(false)
+			})
+			defer recording.Stop()
+
+			require.Equal(w.t, isExplained, len(w.now(0).Warnings) == 0, "a deletion that takes %s", takes)
+		})
+	}
+}
+
 // The checkpoint has a loss that was found in the background before the next regular round.
 func TestLossIsReportedAtOnce(t *testing.T) {
 	inWorld(t, 1, func(w *world) {

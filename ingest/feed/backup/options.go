@@ -55,6 +55,8 @@ type Options struct {
 	Expired func() expiry.History
 	// Corrections returns the recent ones; nil means none.
 	Corrections func() []feed.Correction
+	// Deleting reports whether some node is carrying out a deletion; nil means never.
+	Deleting func() bool
 	// Slowdown returns the factor by which consolidation and comparisons should be slower now; nil means 1.
 	Slowdown func() int
 
@@ -76,6 +78,9 @@ func (o *Options) EnsureDefaults() {
 	}
 	if o.Corrections == nil {
 		o.Corrections = func() []feed.Correction { return nil }
+	}
+	if o.Deleting == nil {
+		o.Deleting = func() bool { return false }
 	}
 	if o.Expired == nil {
 		o.Expired = func() expiry.History { return nil }

@@ -8,6 +8,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/peers"
@@ -51,7 +52,7 @@ func (s *session) calendar() calendar {
 // request is nil unless an operator waits for it.
 func (s *session) round(ctx context.Context, interval time.Duration, request *Request) error {
 	s.recordVotes()
-	s.uploaded, s.warned = 0, false
+	s.uploaded, s.warned, s.repeats = 0, false, 0
 	lacked := s.opts.Store.Losses() // What is filled in during this round is copied only by the next.
 	postponed, err := s.begin(ctx, request)
 	if err != nil {
@@ -208,9 +209,11 @@ func (s *session) run(ctx context.Context, j job, budget time.Duration) (o outco
 		tasks[id] = t
 	}
 	send := func(ctx context.Context, id placement.NodeID) (result, error) { return s.send(ctx, id, tasks[id]) }
+	repeat := sync.OnceValue(func() bool { return s.mustRepeat(ctx, deleted) })
 	for _, r := range peers.AskAll(ctx, slices.Collect(maps.Keys(tasks)), send) {
 		t := tasks[r.Node]
 		switch {
+		case r.Err == nil && findsNewLoss(t, r.Value) && repeat(): // The task stays in the backlog.
 		case r.Err != nil && (r.Node == p.Self() || ctx.Err() != nil):
 			err = r.Err
 		case r.Err != nil:

@@ -69,6 +69,8 @@ type session struct {
 	uploaded int64
 	// warned is set if a loss of samples has been logged since then.
 	warned bool
+	// repeats counts how often tasks have been repeated because of a deletion since then.
+	repeats int
 	// announced is set once a complete round has been logged.
 	announced bool
 }

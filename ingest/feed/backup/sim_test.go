@@ -175,11 +175,11 @@ func (s *badDays) write(at time.Time) {
 	s.world.write(at)
 }
 
-// truthAt returns the samples of the cluster, without those that were written after a time.
+// truthAt returns the samples of the cluster, without those that were written at or after a time.
 func (s *badDays) truthAt(at int64) samples {
 	all := s.truth()
 	for name, ts := range all {
-		all[name] = slices.DeleteFunc(ts, func(t int64) bool { return s.writtenAt[t] > at })
+		all[name] = slices.DeleteFunc(ts, func(t int64) bool { return s.writtenAt[t] >= at })
 	}
 	return all
 }

@@ -45,6 +45,7 @@ type world struct {
 	peers     *peerstest.Cluster
 	state     *State
 	deletions feed.Deletions
+	deleting  atomic.Bool
 	fs        *vfs.MemFS
 	faults    *faults
 	skew      atomic.Int64 // of the nodes' clocks, as a time.Duration
@@ -138,6 +139,7 @@ func (n *testNode) start(settings Settings) {
 			return t
 		},
 		Retention: func() feed.Retention { return feed.Retention{Samples: w.retention, Longest: w.retention} }, Now: w.clock,
+		Deleting: w.deleting.Load,
 	})
 	n.backup.Set(&settings)
 	n.SetDown(false)
