@@ -126,7 +126,7 @@ var dataDirStates = map[string]dataDirState{
 		fileCase{pattern: "raft/store/", within: "*.log"}.always(refuses("/raft")),
 		{pattern: "raft/witness", change: flipAt(witnessCount), missing: refuses("/raft/witness"), garbage: refuses("/raft/witness")},
 		fileCase{pattern: "node-id", change: changeDigitAfter("ba7")}.always(refuses("node-id")),
-		{pattern: "version", change: flipAt(len(`{"cluster":"sim","protocol":1`)), changed: refuses("/version")},
+		{pattern: "version", change: changeDigitAfter(`"protocol":`), changed: refuses("/version")},
 		{pattern: "wal/", within: "*.wal", change: flipAt(firstWALPayload)},
 		{pattern: "store/", within: "*.sst", change: flipAt(firstTableBlock), garbage: refuses("MANIFEST")},
 	}},

@@ -222,7 +222,20 @@ func (l *life) compare(v view, all contents) {
 	}
 }
 
-var positiveZero, negativeZero = contentOf(series.Sample{}), contentOf(series.Sample{V: math.Copysign(0, -1)})
+// withoutNegativeZero returns the content of a sample whose value or sum has lost its sign, if it is zero.
+func withoutNegativeZero(s series.Sample) string {
+	switch {
+	case s.H != nil && s.H.Sum == 0:
+		s.H = s.H.Copy()
+		s.H.Sum = 0
+	case s.FH != nil && s.FH.Sum == 0:
+		s.FH = s.FH.Copy()
+		s.FH.Sum = 0
+	case s.V == 0:
+		s.V = 0
+	}
+	return contentOf(s)
+}
 
 // difference says what is wrong with the samples of a series that was downsampled to a window, or is raw if that is 0.
 func (v view) difference(k key, want, got []stored, window time.Duration) string {
@@ -245,7 +258,7 @@ func (v view) difference(k key, want, got []stored, window time.Duration) string
 		case !found:
 			return "has an additional sample " + describe(s.Sample)
 		case v.isQuery && isRepairOf(s, want[at]):
-		case v.lacksNegativeZero && s.content == positiveZero && want[at].content == negativeZero:
+		case v.lacksNegativeZero && s.content != want[at].content && s.content == withoutNegativeZero(want[at].Sample):
 		case s.content != want[at].content || !v.lacksStarts && !isSameStart(s, want[at], window):
 			return fmt.Sprintf("has the sample\n\t%s instead of\n\t%s", describe(s.Sample), describe(want[at].Sample))
 		}
