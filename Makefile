@@ -13,6 +13,9 @@ LDFLAGS  := -s -w -X $(INFO).Version=$(VERSION) -X $(INFO).Revision=$(REVISION) 
 export CGO_ENABLED := 0
 override export GOFLAGS := $(strip -trimpath $(filter-out -trimpath,$(shell GOFLAGS='$(GOFLAGS)' $(GO) env GOFLAGS 2>/dev/null)))
 
+# The targets below may run long simulations and end-to-end tests. `make test` leaves them out with -short.
+export BAROGRAPH_TEST_LONG := 1
+
 LINT     := "$$($(GO) -C '$(CURDIR)' tool -n -modfile=.ci/tools/go.mod golangci-lint)"
 PACKAGES ?=
 TAGS     ?=
@@ -67,14 +70,15 @@ build: go ## build bin/barograph, with service discovery for Kubernetes; TAGS=al
 run: build ## build and start a node on :11013 with its data in ./data
 	bin/barograph serve --storage.path=data $(ARGS)
 
-test: go ## run the main tests, or the quick ones of PACKAGES; needs only Go
-	@$(GO) run ./cmd/runtests -short -checked='^($(CHECKED))' $(PACKAGES)
+# Linking takes a large share of the time, and is faster if the linker collects garbage less often.
+test: go ## run the quick tests of all packages, or of PACKAGES; needs only Go
+	$(GO) test -short -tags short -vet=off -toolexec='env GOGC=400' $(SELECTED)
 
-test-changed: go ## run the quick, slow and race tests of the packages that differ from the commit SINCE (HEAD)
-	@$(GO) run ./cmd/runtests -short -long -changed='$(or $(SINCE),HEAD)'
+test-changed: go ## run all tests, also with the race detector, of the packages that differ from the commit SINCE (HEAD)
+	@$(GO) run ./cmd/runtests -long -changed='$(or $(SINCE),HEAD)'
 
-test-ci: go ## run the tests of .ci/run: those of `make test`, most quick ones, and some slow ones
-	@$(GO) run ./cmd/runtests -short -ci -checked='^($(CHECKED))'
+test-ci: go ## run the slow tests that .ci/run adds to `make test`
+	@$(GO) run ./cmd/runtests -ci
 
 check: go fmt-check lint ## check format, lint, types under all build tags, go.mod, import edges, generated docs and the web UI
 	$(GO) run ./cmd/checkcode types
@@ -151,12 +155,12 @@ dashboard-notes: go ## list what the web UI ignores in the dashboards of the fol
 
 ##@ Searching for faults
 
-test-long: go ## run the tests that `make test` leaves out, and the race detector; PACKAGES selects some
-	@$(GO) run ./cmd/runtests -long -checked='^($(CHECKED))' $(PACKAGES)
+test-long: go ## run all tests, with Pebble's checks and the race detector; PACKAGES selects some
+	@$(GO) run ./cmd/runtests -long $(PACKAGES)
 	@$(if $(PACKAGES),,$(GO) test -vet=off -tags enable_kubernetes_sd -run '^TestKubernetes$$' ./cluster/discover)
 
 stress: go ## run the tests of PACKAGES COUNT (10) times in random order
-	$(GO) run ./cmd/runtests -short -long -count=$(COUNT) -shuffle=on -timeout=0 $(SELECTED)
+	$(GO) run ./cmd/runtests -long -count=$(COUNT) -shuffle=on -timeout=0 $(SELECTED)
 
 fuzz: go ## fuzz each target of PACKAGES with a fixed number of inputs, or for FUZZTIME
 	@$(GO) run ./cmd/runtests -fuzz -fuzztime='$(FUZZTIME)' -timeout=0 $(PACKAGES)

@@ -1,4 +1,4 @@
-# The static checks and the main tests. `.ci/run` adds further tests, which need Debian 12.
+# The static checks and the quick tests of all packages. `.ci/run` adds further tests, which need Debian 12.
 name: Check
 
 on:

@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/ruler/rules"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // seriesOf returns the samples of a series over a range: values by time.
@@ -63,6 +64,7 @@ groups:
 // A node with samples from some hours gets the results that rules would have had. The second group has an interval and
 // an offset of its own.
 func TestBackfill(t *testing.T) {
+	testenv.Slow(t)
 	dir := t.TempDir()
 	config := filepath.Join(dir, "barograph.yml")
 	require.NoError(t, os.WriteFile(config, []byte("global: {evaluation_interval: 5m, rule_query_offset: 1m}"), 0o600))

@@ -71,8 +71,7 @@ func newReleaseCandidate(t *testing.T) *checkout {
 		nodeDir + "/second_norace_test.go":  secondFile,
 		nodeDir + "/third_norace_test.go":   thirdFile,
 	})
-	c.sel.short = true
-	c.sel.members = map[string]string{"core": quick}
+	c.sel.ciChoices = []choice{{dir: "core", tests: quick, replaces: true}}
 	c.commit()
 	return c
 }

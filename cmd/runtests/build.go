@@ -56,6 +56,7 @@ func goCommand(dir string, m mode, verb string, args ...string) *exec.Cmd {
 	}
 	// By default, every process under the race detector sleeps for a second before it exits.
 	cmd.Env = append(cmd.Environ(), cgo, "BAROGRAPH_TEST_RACE=", strings.TrimSpace("GORACE=atexit_sleep_ms=0 "+os.Getenv("GORACE")))
+	cmd.Env = append(cmd.Env, "BAROGRAPH_TEST_LONG=1") // see testenv.Long
 	// With -trimpath, all checkouts share Go's build cache. As a variable it also applies to the programs that tests build.
 	cmd.Env = append(cmd.Env, strings.TrimSpace("GOFLAGS=-trimpath "+os.Getenv("GOFLAGS")))
 	return cmd

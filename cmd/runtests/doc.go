@@ -1,18 +1,17 @@
-// Runtests runs a tier of the repository's tests and reports progress. The Makefile and the scripts in .ci use it, and
+// Runtests runs the tiers of tests beyond `make test`, and reports progress. The Makefile and the scripts in .ci use it, and
 // docs/internals/testing.md describes the tiers.
 //
-//	go run ./cmd/runtests [-short] [-ci] [-long] [-fuzz] [-checked pattern] [-count n] [-shuffle on] [-changed commit | packages]
+//	go run ./cmd/runtests [-ci] [-long] [-fuzz] [-count n] [-shuffle on] [-changed commit | packages]
 //	go run ./cmd/runtests -full | -status
 //
-// The short suite (see shortSuite) and most tests of CI (see ciTests) are built like the binary, so they reuse the packages that
-// `make build` has compiled.
+// Most tests of CI (see ciTests) are built like the binary, so they reuse the packages that `make build` has compiled.
 //
 // The long suite has two passes, both with Pebble's invariants. The first runs every test under the race detector, unless it opts
-// out by calling testenv.NoRace or by being in a file with the build constraint !race. The second runs those of the other tests
-// that are not in the short suite. Among them are the tests of nested modules, which drive separate processes or compare pure
+// out by calling testenv.NoRace or by being in a file with the build constraint !race. The second runs the other tests.
+// Among them are the tests of nested modules, which drive separate processes or compare pure
 // functions with other libraries.
 //
-// The full suite has all of these, the tests that need a flag or a build tag (see fullTests), and a search with each fuzz target.
+// The full suite has all of these, the quick tests, those that need a flag or a build tag (see fullTests), and a search with each fuzz target.
 // It keeps a record of what has passed, so that it can be resumed, and so that a small fix repeats only a few suites (see base).
 // With -status, nothing runs, and the exit code says whether the record is complete.
 //

@@ -13,10 +13,7 @@ import (
 )
 
 // fullSelection has all tiers.
-var fullSelection = selection{
-	short: true, ci: true, long: true, fuzz: true, resumable: true,
-	members: shortSuite, ciChoices: ciTests, choices: fullTests,
-}
+var fullSelection = selection{quick: true, long: true, fuzz: true, resumable: true, ciChoices: ciTests, choices: fullTests}
 
 // staticChecks stands for `make check`. Its tests of the manual are in suites too, so it depends only on the code.
 var staticChecks = entry{names: []string{"check"}}

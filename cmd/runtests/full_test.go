@@ -17,6 +17,7 @@ import (
 
 // TestEachTestHasATier is part of `make check`.
 func TestEachTestHasATier(t *testing.T) {
+	testenv.Slow(t)
 	testenv.NoRace(t)
 	const root = "../.."
 	p, err := newPlan(root, fullSelection)
@@ -125,6 +126,7 @@ func (c *checkout) fails() string {
 const failsIfBroken = `func TestA(t *testing.T) { if _, err := os.Stat("broken"); err == nil { t.Fail() } }`
 
 func TestFullRunRepeatsOnlyWhatItMust(t *testing.T) {
+	testenv.Slow(t)
 	c := newCheckout(t, map[string]string{
 		"a/norace_test.go": `import "os"; ` + failsIfBroken,
 		"a/broken":         "",
@@ -226,7 +228,7 @@ func TestChangedPackages(t *testing.T) {
 	dirs, err := changedPackages(c.root, "HEAD~1")
 	require.NoError(t, err)
 	require.ElementsMatch(t, []string{"m/data race [TestA]", "m/edited race [TestA]", "nested invariants [TestA]"},
-		describe(t, c.root, selection{short: true, long: true, dirs: dirs}))
+		describe(t, c.root, selection{long: true, dirs: dirs}))
 
 	c.write("go.mod", "module m // edited\n")
 	dirs, err = changedPackages(c.root, "HEAD")

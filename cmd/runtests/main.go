@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"time"
 )
@@ -21,16 +20,11 @@ func main() {
 }
 
 func runCommand() error {
-	sel := selection{members: shortSuite}
-	flag.BoolVar(&sel.short, "short", false, "run the short suite")
-	flag.BoolVar(&sel.ci, "ci", false, "run the tests that CI adds to the short suite")
+	var sel selection
+	ci := flag.Bool("ci", false, "run the tests that .ci/run adds to those of make test")
 	flag.BoolVar(&sel.long, "long", false, "run the long suite")
 	flag.BoolVar(&sel.fuzz, "fuzz", false, "search with each fuzz target")
 	flag.StringVar(&sel.fuzzTime, "fuzztime", "", "a `duration`, or a count such as 1000x, for each search of -fuzz")
-	flag.Func("checked", "a `pattern` of tests that have already run without the race detector", func(text string) (err error) {
-		sel.checked, err = regexp.Compile(text)
-		return err
-	})
 	changed := flag.String("changed", "", "test only the packages that differ from this `commit`")
 	count := flag.Int("count", 0, "run each test this many times, ignoring cached results")
 	shuffle := flag.String("shuffle", "", "on, or a seed, to run the tests of a package in random order")
@@ -45,8 +39,8 @@ func runCommand() error {
 		return errors.New("-full and -status take no other arguments")
 	case *full || *status:
 		return runFull(*status)
-	case !sel.short && !sel.ci && !sel.long && !sel.fuzz:
-		return errors.New("choose -short, -ci, -long, -fuzz, -full or -status")
+	case !*ci && !sel.long && !sel.fuzz:
+		return errors.New("choose -ci, -long, -fuzz, -full or -status")
 	}
 
 	flags := []string{"-timeout=" + timeout.String()}
@@ -56,7 +50,7 @@ func runCommand() error {
 	if *shuffle != "" {
 		flags = append(flags, "-shuffle="+*shuffle)
 	}
-	if sel.ci {
+	if *ci {
 		sel.ciChoices = ciTests
 	}
 	if *changed != "" {
@@ -77,9 +71,6 @@ func runCommand() error {
 	}
 	if !run(p.suites, flags, os.Stdout) {
 		return errReported
-	}
-	if sel.short && !sel.ci && !sel.long {
-		p.printOmitted(os.Stdout)
 	}
 	return nil
 }

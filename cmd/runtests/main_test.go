@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -63,42 +62,22 @@ func TestPlanHasEachTestOnce(t *testing.T) {
 		"m/mixed invariants [TestMarked TestTagged]",
 		"m/mixed race [TestRaced FuzzRaced]",
 		"m/whole invariants [TestRaced]",
-	}, describe(t, root, selection{short: true, long: true}))
-	require.Equal(t, []string{"m/whole plain [TestRaced]"}, describe(t, root, selection{short: true, long: true, patterns: []string{"./whole"}}))
+	}, describe(t, root, selection{long: true}))
+	require.Equal(t, []string{"m/whole invariants [TestRaced]"}, describe(t, root, selection{long: true, patterns: []string{"./whole"}}))
 }
 
-func TestShortAndLongSuites(t *testing.T) {
+func TestQuickAndLongSuites(t *testing.T) {
 	root := module(t, map[string]string{
-		"core/a_test.go": `func TestRaced(t *testing.T) {}; func TestDocsRaced(t *testing.T) {}`,
-		"core/norace_test.go": `func TestQuick(t *testing.T) {}; func TestDocs(t *testing.T) {}
+		"core/a_test.go": `func TestRaced(t *testing.T) {}`,
+		"core/norace_test.go": `func TestQuick(t *testing.T) {}
 			func TestSlow(t *testing.T) { t.Run("", func(t *testing.T) { start(t) }) }; func start(t *testing.T) { s.run(t) }
 			func (s *sim) run(t *testing.T) { testenv.Slow(t) }; func TestPeer(t *testing.T) { testenv.Program(t, "peer") }`,
-		"cmd/node/norace_test.go":  `func TestChosen(t *testing.T) { testenv.Slow(t) }; func TestOther(t *testing.T) {}`,
-		"cmd/extra/norace_test.go": `func TestExtra(t *testing.T) {}`,
+		"cmd/node/norace_test.go": `func TestLong(t *testing.T) { testenv.Long(t) }; func TestOther(t *testing.T) {}`,
 	})
-	sel := selection{short: true, checked: regexp.MustCompile("^TestDocs"), members: map[string]string{"core": quick, "cmd/node": "^TestChosen$"}}
-	require.ElementsMatch(t, []string{"m/core plain [TestRaced TestQuick]", "m/cmd/node plain [TestChosen]"}, describe(t, root, sel))
-	p, err := newPlan(root, sel)
-	require.NoError(t, err)
-	var out strings.Builder
-	p.printOmitted(&out)
-	require.Contains(t, out.String(), "Left out: the race detector, and 4 tests (2 in cmd, 2 in core).")
-
-	sel.short, sel.long = false, true
+	require.ElementsMatch(t, []string{"m/core plain [TestRaced TestQuick]", "m/cmd/node plain [TestOther]"}, describe(t, root, selection{quick: true}))
 	require.ElementsMatch(t, []string{
-		"m/core race [TestRaced TestDocsRaced]", "m/core invariants [TestSlow TestPeer]",
-		"m/cmd/node invariants [TestOther]", "m/cmd/extra invariants [TestExtra]",
-	}, describe(t, root, sel))
-
-	sel.members["cmd/node"] = "^TestRenamed$"
-	_, err = newPlan(root, sel)
-	require.ErrorContains(t, err, "the short suite lists cmd/node, but selects none of its tests")
-}
-
-func TestShortSuiteListsExistingPackages(t *testing.T) {
-	for dir := range shortSuite {
-		require.DirExists(t, filepath.Join("../..", dir))
-	}
+		"m/core race [TestRaced]", "m/core invariants [TestQuick TestSlow TestPeer]", "m/cmd/node invariants [TestLong TestOther]",
+	}, describe(t, root, selection{long: true}))
 }
 
 func TestPlanRejectsMarkerInSubtest(t *testing.T) {
@@ -118,6 +97,9 @@ func TestOutcomes(t *testing.T) {
 			`func TestA(t *testing.T) { t.Log("hidden") }; func TestB(t *testing.T) { t.Skip("no disk") }`,
 			true,
 			[]string{"ok  \tm\t", "TestB: norace_test.go:5: no disk\n", "\n1 passed, 0 failed, 1 skipped\n"},
+		},
+		"long tests are on": {
+			`import "os"; func TestA(t *testing.T) { if os.Getenv("BAROGRAPH_TEST_LONG") != "1" { t.Fail() } }`, true, nil,
 		},
 		"failure": {
 			`func TestA(t *testing.T) { t.Run("sub", func(t *testing.T) { t.Error("wrong sum") }) }`,

@@ -55,8 +55,8 @@ var separateTests = []string{"TestMonthOfOperations"}
 
 // A selection says which tests to run.
 type selection struct {
-	// short selects the short suite, and long the rest. ci selects the quick tests of ciFolders among the rest.
-	short, ci, long bool
+	// quick selects the tests of `make test`, built like the binary. long selects all tests, with Pebble's invariants.
+	quick, long bool
 	// ciChoices are the further tests of CI, and choices any others.
 	ciChoices, choices []choice
 	// fuzz selects a search with each fuzz target. It ends after fuzzTime, or by default after the target's number of inputs.
@@ -68,10 +68,6 @@ type selection struct {
 	patterns []string
 	// dirs keeps only the packages in these directories, unless it is nil.
 	dirs []string
-	// checked matches the tests that have already run without the race detector. It may be nil.
-	checked *regexp.Regexp
-	// members maps the directories of the short suite to a pattern of their tests, as shortSuite does.
-	members map[string]string
 }
 
 // A plan has the suites to run, of which those that will probably take longest come first.
@@ -80,8 +76,6 @@ type plan struct {
 	suites []*suite
 	// covered has the runs that need no further suite.
 	covered map[testRun]bool
-	// omitted counts the tests that are not in the short suite, by directory.
-	omitted map[string]int
 }
 
 // A testRun is a whole test without flags.
@@ -92,7 +86,7 @@ type testRun struct {
 
 // newPlan assigns the selected tests in the repository in root to their suites.
 func newPlan(root string, sel selection) (*plan, error) {
-	p := &plan{sel: sel, covered: map[testRun]bool{}, omitted: map[string]int{}}
+	p := &plan{sel: sel, covered: map[testRun]bool{}}
 	for i, c := range slices.Concat(sel.ciChoices, sel.choices) {
 		if err := p.addChoice(root, c, i < len(sel.ciChoices)); err != nil {
 			return nil, err
@@ -136,22 +130,12 @@ func (p *plan) addModule(root, module string, patterns []string) error {
 		return err
 	}
 	for _, pkg := range pkgs {
-		short, rest, err := p.sel.split(pkg.dir, pkg.tests)
-		if err != nil {
-			return err
-		}
-		if len(rest) > 0 {
-			p.omitted[pkg.dir] = len(rest)
-		}
-		if p.sel.short {
-			p.add(suite{pkg: pkg, mode: plain, inCI: true}, short)
-		}
 		// Nested modules have many libraries of their own to compile.
-		if p.sel.ci && module == root && ciFolders.MatchString(pkg.dir) {
-			p.add(suite{pkg: pkg, mode: plain, inCI: true}, filter(rest, test.isQuick))
+		if p.sel.quick && module == root {
+			p.add(suite{pkg: pkg, mode: plain, inCI: true}, filter(pkg.tests, test.isQuick))
 		}
 		if p.sel.long {
-			p.add(suite{pkg: pkg, mode: invariants}, rest)
+			p.add(suite{pkg: pkg, mode: invariants}, pkg.tests)
 		}
 		if p.sel.fuzz {
 			p.addFuzzTargets(pkg)
@@ -230,7 +214,7 @@ func (p *plan) add(like suite, tests []test) {
 			p.suites = append(p.suites, s)
 		}
 		s.tests = append(s.tests, t.name)
-		if t.slow || pkg.dir == e2eDir {
+		if t.slow {
 			s.weight += slowWeight
 		}
 	}

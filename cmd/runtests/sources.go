@@ -17,7 +17,7 @@ import (
 type test struct {
 	name string
 	file string // without its directory
-	slow bool   // It calls testenv.Slow, itself or through helpers.
+	slow bool   // It calls testenv.Slow or testenv.Long, itself or through helpers.
 	// needsProgram is set if it calls testenv.Program or testenv.Missing, in the same way.
 	needsProgram bool
 	needsStalls  bool // It simulates a stalled disk, which the plain build can't.
@@ -82,7 +82,7 @@ func inspect(dir string, names []string) (found testFiles, err error) {
 			}
 		}
 	}
-	slow, needProgram := uses.callersOf("testenv.Slow"), uses.callersOf("testenv.Program", "testenv.Missing")
+	slow, needProgram := uses.callersOf("testenv.Slow", "testenv.Long"), uses.callersOf("testenv.Program", "testenv.Missing")
 	needStalls := uses.callersOf(".NeedStalls", ".TestWithStalls")
 	needFlag := uses.callersOf(skipByFlag)
 	readManual := mentions.callersOf(manualPath)

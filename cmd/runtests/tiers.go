@@ -2,6 +2,9 @@ package main
 
 import "regexp"
 
+// quick selects the tests of a package that are not slow and need no other program, flag or build tag.
+const quick = ""
+
 // A choice selects tests of one package, and says how to run them.
 type choice struct {
 	dir string
@@ -26,10 +29,7 @@ const (
 	distDir    = "cmd/dist"
 )
 
-// ciFolders matches the packages whose quick tests run for every change.
-var ciFolders = regexp.MustCompile(`^(storage|cluster|ingest|querier|ruler|cmd/internal|cmd/barograph/(access|config|container|export|internal|problems|webconfig))(/|$)`)
-
-// ciTests run for every change too. With `make check test`, they have to end within 20 minutes
+// ciTests run for every change. With `make check test`, they have to end within 20 minutes
 // on two cores, and within 35 if nothing is compiled yet.
 var ciTests = []choice{
 	// `make test` has simulated a cluster. These add a standby, a replica that missed a backfill, a switch of sites, active sites,
@@ -61,7 +61,7 @@ var ciTests = []choice{
 	{dir: "ingest/stream", tests: quick, mode: race},
 }
 
-// fullTests are what the full suite adds to the short suite, the tests of CI and the long suite.
+// fullTests are what the full suite adds to the quick tests, the tests of CI and the long suite.
 var fullTests = []choice{
 	{dir: e2eDir, tests: "TestRollingUpgrade.*|TestRollbackToPreviousRelease", args: "-upgrade.all", replaces: true},
 	{dir: e2eDir, tests: "TestUpgradeAndRegroup", args: "-upgrade.nodes=12", replaces: true},

@@ -32,6 +32,7 @@ func newToken(t *testing.T, dir, name string) string {
 
 // Prometheus writes with a token to a region, from where promtool, the command line, another region and a standby read.
 func TestClientsWithTokens(t *testing.T) {
+	testenv.Long(t)
 	beside(t)
 	prometheus, promtool := testenv.Program(t, "prometheus"), testenv.Program(t, "promtool")
 	dir, tokens := t.TempDir(), map[string]string{}
@@ -125,6 +126,7 @@ scrape_configs: [{job_name: target, static_configs: [{targets: [%q]}]}]
 
 // The commands in docs/security.md take an open node to three users, and make certificates with which a cluster forms.
 func TestSecurityManual(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	testenv.Program(t, "curl")
 	testenv.Program(t, "openssl")

@@ -14,6 +14,8 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 var activeOutage = flag.Duration("active.outage", 0, "how long a site is dead in TestActiveSites; 0 skips the test")
@@ -42,6 +44,7 @@ const (
 // Two active sites of three nodes each scrape a node_exporter, and get the metrics of Flink and of a Prometheus. One of them dies
 // and returns, and nobody runs a command. Alerts go on, and afterwards neither site has a hole, a false reset or a doubled sum.
 func TestActiveSites(t *testing.T) {
+	testenv.Long(t)
 	if *activeOutage == 0 {
 		t.Skip("takes 20 minutes; see `make active-sites`")
 	}

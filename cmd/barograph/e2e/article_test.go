@@ -25,6 +25,7 @@ import (
 // Flink jobs, node_exporters, a Pushgateway and Prometheus run as in many places. The last two are stopped, and a node
 // starts with Prometheus' unchanged file. Everything continues.
 func TestPrometheusFileAsItIs(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	prometheus, pushgateway := testenv.Program(t, "prometheus"), testenv.Program(t, "prometheus-pushgateway")
 	exporter, alertmanager := testenv.Program(t, "prometheus-node-exporter"), testenv.Program(t, "prometheus-alertmanager")

@@ -22,6 +22,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/loopback"
 	"github.com/barograph-db/barograph/ingest/feed/backup/bucket"
 	"github.com/barograph-db/barograph/ingest/feed/backup/bucket/buckettest"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 var (
@@ -54,6 +55,7 @@ const backedUpPush = "# HELP batch_rows Rows that the job has processed.\n# TYPE
 // Six nodes under load are backed up to one bucket after the other. Then they are lost, and each backup is restored into new
 // clusters of other sizes.
 func TestBackupAndRestore(t *testing.T) {
+	testenv.Long(t)
 	beside(t)
 	type destination struct {
 		name        string

@@ -27,11 +27,13 @@ import (
 	"github.com/barograph-db/barograph/ingest/feed/backup/archive"
 	"github.com/barograph-db/barograph/ingest/feed/backup/bucket"
 	"github.com/barograph-db/barograph/ingest/feed/backup/bucket/buckettest"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // The command, a node, the leader and the S3 server are killed during backups, and then during restores. Finally an object
 // is corrupted.
 func TestBackupWithKills(t *testing.T) {
+	testenv.Long(t)
 	beside(t)
 	k := &killer{t: t, rng: backupRand(t), s3: buckettest.Garage(t)}
 	k.bucket = k.proxy(k.s3.Config("prod"))

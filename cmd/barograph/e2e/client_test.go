@@ -14,10 +14,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/loopback"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // Every method of Prometheus' own Go client works with a node that only has its own metrics.
 func TestPrometheusClient(t *testing.T) {
+	testenv.Long(t)
 	beside(t)
 	addr := loopback.Address()
 	barograph(t, filepath.Join(t.TempDir(), "data"), addr, "--web.enable-admin-api")

@@ -24,6 +24,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cluster/loopback"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // region is a cluster of processes, each with its own loopback address.
@@ -374,6 +375,7 @@ func nextVersion(t *testing.T) (path, version string) {
 // Three nodes continue under load when any one of them is killed. They also do when they are upgraded one after the
 // other, and one is downgraded. No acknowledged sample is lost, and no answer is ever wrong.
 func TestClusterUnderLoad(t *testing.T) {
+	testenv.Long(t)
 	beside(t)
 	later, version := nextVersion(t)
 	r := newRegion(t, 3)

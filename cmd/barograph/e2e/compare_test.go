@@ -202,6 +202,7 @@ func eachSource(t *testing.T, test func(t *testing.T, program string)) {
 }
 
 func TestCompareExplainsExpectedDifferences(t *testing.T) {
+	testenv.Long(t)
 	eachSource(t, func(t *testing.T, program string) {
 		s := startCompared(t, program)
 		source, node := s.history("1"), s.history("1.0")
@@ -231,6 +232,7 @@ func TestCompareExplainsExpectedDifferences(t *testing.T) {
 }
 
 func TestCompareFindsMissingData(t *testing.T) {
+	testenv.Long(t)
 	eachSource(t, func(t *testing.T, program string) {
 		s := startCompared(t, program)
 		source := s.history("1")
@@ -263,6 +265,7 @@ func TestCompareFindsMissingData(t *testing.T) {
 }
 
 func TestCompareIsNotFooledByEqualTotals(t *testing.T) {
+	testenv.Long(t)
 	beside(t)
 	s := startCompared(t, "prometheus")
 	withNaN := func(v float64) prompb.TimeSeries {
@@ -286,6 +289,7 @@ func TestCompareIsNotFooledByEqualTotals(t *testing.T) {
 }
 
 func TestCompareSeriesThatBeginsAtMidnight(t *testing.T) {
+	testenv.Long(t)
 	beside(t)
 	s := startCompared(t, "victoria-metrics")
 	whole := s.between(s.start, s.end)
@@ -299,6 +303,7 @@ func TestCompareSeriesThatBeginsAtMidnight(t *testing.T) {
 }
 
 func TestCompareWithDeduplication(t *testing.T) {
+	testenv.Long(t)
 	beside(t)
 	s := startCompared(t, "victoria-metrics", fmt.Sprint("-dedup.minScrapeInterval=", comparedInterval))
 	replica := s.series(noisyGauge, "paired")
@@ -316,6 +321,7 @@ func TestCompareWithDeduplication(t *testing.T) {
 }
 
 func TestCompareFindsOutOfOrderSamples(t *testing.T) {
+	testenv.Long(t)
 	beside(t)
 	s := startCompared(t, "prometheus")
 	late, current := s.series(noisyGauge, "late"), s.series(noisyGauge, "late")
@@ -328,6 +334,7 @@ func TestCompareFindsOutOfOrderSamples(t *testing.T) {
 
 // The samples are newer than VictoriaMetrics' latency offset, and the node stores its own metrics at the same time.
 func TestCompareRecentSeconds(t *testing.T) {
+	testenv.Long(t)
 	eachSource(t, func(t *testing.T, program string) {
 		s := startCompared(t, program)
 		eventually(t, time.Minute, "the node stores its own metrics", func() bool { return len(now(t, newAPI(t, s.node), "up")) > 0 })
@@ -345,6 +352,7 @@ func TestCompareRecentSeconds(t *testing.T) {
 }
 
 func TestCompareRelabelledImport(t *testing.T) {
+	testenv.Long(t)
 	beside(t)
 	s := startCompared(t, "prometheus")
 	s.write(s.source,
@@ -360,6 +368,7 @@ func TestCompareRelabelledImport(t *testing.T) {
 }
 
 func TestComparePartialImport(t *testing.T) {
+	testenv.Long(t)
 	beside(t)
 	s := startCompared(t, "prometheus")
 	s.write(s.source, s.series(noisyCounter, "requests_total"))
@@ -377,6 +386,7 @@ func TestComparePartialImport(t *testing.T) {
 
 // Prometheus refuses a day of a single series here, and VictoriaMetrics more than a few series.
 func TestCompareDividesLargeQueries(t *testing.T) {
+	testenv.Long(t)
 	const instances = 16
 	limits := map[string]string{"prometheus": "--query.max-samples=200", "victoria-metrics": "-search.maxUniqueTimeseries=10"}
 	eachSource(t, func(t *testing.T, program string) {

@@ -57,6 +57,7 @@ func expressionsIn(t *testing.T, paths ...string) (all []string) {
 // Two nodes get the same metrics of a real node_exporter, and one of them follows the suggestions of barograph usage. The exporter's
 // response is frozen, so that their results can be equal.
 func TestDroppingUnusedMetricsChangesNoResult(t *testing.T) {
+	testenv.Long(t)
 	beside(t)
 	prometheus, exporter := testenv.Program(t, "prometheus"), testenv.Program(t, "prometheus-node-exporter")
 	dir, exporterAddr := t.TempDir(), loopback.Address()

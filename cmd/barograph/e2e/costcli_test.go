@@ -16,10 +16,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/loopback"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // A wrong retention rule is previewed, confirmed, and undone with a backup, all by the commands of the manual.
 func TestUndoARetentionRule(t *testing.T) {
+	testenv.Long(t)
 	beside(t)
 	dir, addr := t.TempDir(), loopback.Address()
 	config, backups := filepath.Join(dir, "barograph.yml"), filepath.Join(dir, "backups")

@@ -14,10 +14,12 @@ import (
 	"github.com/barograph-db/barograph/cluster/loopback"
 	"github.com/barograph-db/barograph/cmd/barograph/internal/coveragetest"
 	"github.com/barograph-db/barograph/ingest/feed/backup/bucket"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // TestCoverageBesideRelease050 tests every reader against every cause of missing samples, with a node, a site or a region of 0.5.0.
 func TestCoverageBesideRelease050(t *testing.T) {
+	testenv.Long(t)
 	previous := release05.build(t)
 	beside(t)
 	for _, name := range coveragetest.Scenarios() {

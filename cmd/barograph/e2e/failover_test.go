@@ -18,6 +18,8 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/prompb"
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 var (
@@ -119,6 +121,7 @@ func (p pause) length() time.Duration { return p.until.Sub(p.from) }
 // killed at once, while alerts are pending, fire and are resolved. Each timestamp is evaluated once. A real
 // Alertmanager sends a notification of each alert, and none is resolved too early. With -timing, they must also be on time.
 func TestRulesOutliveProcesses(t *testing.T) {
+	testenv.Long(t)
 	beside(t)
 	w := newWebhook(t)
 	config := ruleFiles(t, failoverRules, alertmanagers(t, w, 1))

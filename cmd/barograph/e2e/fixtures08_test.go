@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/ingest/feed/backup/bucket"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // This file has the data that the fixtures of release 0.8.0 are the first to have: checksums in state files, the recorded ends of the
@@ -136,6 +137,7 @@ func (f fixture) checkRecordsOf08(r *region) {
 // A node of 0.8.0 has returned with the last copy of some samples, and has saved them in a rescue snapshot. After the upgrade, it takes
 // no second one, and the command of the problem brings every sample back.
 func TestRescueSnapshotOfRelease080(t *testing.T) {
+	testenv.Long(t)
 	const (
 		name = release08 + "-rescue"
 		// countFile has the number of series in the snapshot.

@@ -18,6 +18,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/loopback"
 	"github.com/barograph-db/barograph/ingest/feed/backup/bucket"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 var writeFixtures = flag.Bool("fixtures.write", false, "build the releases whose fixtures are missing, and let them write these")
@@ -88,6 +89,7 @@ const (
 
 // A cluster that is started on the data directories of a release answers as that did, and so does one that its backup is restored into.
 func TestFixturesOfReleases(t *testing.T) {
+	testenv.Long(t)
 	sources := []fixtureSource{
 		{release: release01},
 		{release: release03},

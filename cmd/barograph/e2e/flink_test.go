@@ -176,6 +176,7 @@ func promisedUntil(pushes []flinkPush) time.Time {
 // node has both. A process that stops ends only its own series. When the last one is killed, its values continue until the
 // group's TTL ends. The reporter has no credentials, and pushes as an anonymous user with a scope.
 func TestFlink(t *testing.T) {
+	testenv.Long(t)
 	beside(t)
 	dir := t.TempDir()
 	config := filepath.Join(dir, "barograph.yml")
@@ -225,6 +226,7 @@ barograph:
 // Each process has its own group, which is Flink's default, and pushes to one of three nodes. All nodes return its
 // metrics, also after the death of one node.
 func TestFlinkOnACluster(t *testing.T) {
+	testenv.Long(t)
 	beside(t)
 	config := filepath.Join(t.TempDir(), "barograph.yml")
 	require.NoError(t, os.WriteFile(config, []byte(`barograph: {push: {interval: 2s, ttl: [{job: "fl.*", ttl: 20s}]}}`), 0o644))

@@ -69,6 +69,7 @@ barograph:
 
 // Regions a and b run the same global rules, and a also has rules with partial responses. Region c is fed by a Prometheus.
 func TestGlobalRules(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	g := startGlobalRules(t)
 	defer g.logStateOnFailure()

@@ -28,6 +28,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/loopback"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 const (
@@ -395,6 +396,7 @@ func (a *attack) run(addr string) reply {
 
 // Hostile queries do not take down a node with little memory, and do not prevent it from accepting writes.
 func TestHostileQueries(t *testing.T) {
+	testenv.Long(t)
 	limit := limitMemory(t, hostileLimit)
 	t.Log("memory is limited by", limit.how)
 	dir, addr := t.TempDir(), loopback.Address()

@@ -51,6 +51,7 @@ type securedNode struct {
 
 // The steps are those of docs/security.md, with a slip in each.
 func TestTLSOnEveryPortUnderLoadFromPrometheus(t *testing.T) {
+	testenv.Long(t)
 	beside(t)
 	program := testenv.Program(t, "prometheus")
 	old, fresh := trusttest.NewCA(t, "old"), trusttest.NewCA(t, "fresh")

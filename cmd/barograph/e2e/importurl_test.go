@@ -57,6 +57,7 @@ var leavingServers = map[string]leavingServer{
 
 // A server scrapes two targets, one of which ends. Its history is imported through a proxy that cuts and delays responses.
 func TestImportFromRunningServers(t *testing.T) {
+	testenv.Long(t)
 	for name, server := range leavingServers {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

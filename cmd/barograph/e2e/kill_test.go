@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/loopback"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // sender writes one group of series with one timestamp in each request, and notes the acknowledged ones.
@@ -75,6 +76,7 @@ func (s *sender) run(addr string, at int64) {
 
 // A node that is killed repeatedly under load has every sample that it acknowledged.
 func TestKillUnderLoad(t *testing.T) {
+	testenv.Long(t)
 	beside(t)
 	dir := filepath.Join(t.TempDir(), "data")
 	senders := make([]*sender, 4)

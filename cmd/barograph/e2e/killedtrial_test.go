@@ -12,10 +12,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/loopback"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // An earlier release reads the parts, the checkpoint and the log of a node that was killed before its upgrade was finalized.
 func TestRollbackAfterKill(t *testing.T) {
+	testenv.Long(t)
 	forReleases(t, testRollbackAfterKill, release08, release07, release06, release05, release04)
 }
 

@@ -35,9 +35,6 @@ func TestMain(m *testing.M) {
 		return
 	}
 	flag.Parse()
-	if testing.Short() { // Building the binary alone takes too long.
-		return
-	}
 	dir, err := os.MkdirTemp("", "barograph-e2e-")
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)

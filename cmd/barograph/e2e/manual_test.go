@@ -41,6 +41,7 @@ func TestReadme(t *testing.T) {
 
 // The commands of the tutorial make an alert fire on one node, and in a cluster after the death of a node.
 func TestTutorial(t *testing.T) {
+	testenv.Long(t)
 	beside(t)
 	testenv.Program(t, "curl")
 	if !ownLocalhost(t) {

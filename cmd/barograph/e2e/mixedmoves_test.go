@@ -10,11 +10,14 @@ import (
 
 	promv1 "github.com/prometheus/client_golang/api/prometheus/v1"
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // All shards pass from an earlier release to this one, on to another node of this one, and back. Each has one replica and
 // goes to an empty node, so that neither repair nor an earlier copy can make up for a faulty move.
 func TestMovesAcrossReleases(t *testing.T) {
+	testenv.Long(t)
 	forReleases(t, testMovesAcrossReleases, release08, release07, release06, release05)
 }
 
@@ -105,6 +108,7 @@ func (r *region) restartWith(n *regionNode, program string) {
 // After release 0.4.0, a node with a size limit must assume that it has dropped whatever is older than its own samples. Neither
 // an upgrade from a later release nor its rollback may be taken for that.
 func TestRollbackInventsNoLoss(t *testing.T) {
+	testenv.Long(t)
 	forReleases(t, testRollbackInventsNoLoss, release08, release07, release06, release05)
 }
 

@@ -20,6 +20,7 @@ import (
 
 	"github.com/barograph-db/barograph/querier/queriertest/nativecases"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 var (
@@ -30,6 +31,7 @@ var (
 // TestNativeHistogramsBesideRelease050 compares random queries of native histograms on a half-upgraded cluster with those of a standalone
 // node of release 0.5.0. Each release pushes down expressions that the other evaluates differently, or not at all.
 func TestNativeHistogramsBesideRelease050(t *testing.T) {
+	testenv.Long(t)
 	const minQueries = 100
 	previous := release05.build(t)
 	beside(t)

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/loopback"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // spreadGroups is a number of groups of which each node owns some.
@@ -29,6 +30,7 @@ type pushedRegion struct {
 // Pushed groups, including a shared one, survive an upgrade and its rollback, whichever release has written their lists. While the
 // releases are mixed, each forwards pushes and deletions to the other.
 func TestPushesAcrossReleases(t *testing.T) {
+	testenv.Long(t)
 	forReleases(t, testPushesAcrossReleases, release08, release07)
 }
 

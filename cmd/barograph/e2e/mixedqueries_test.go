@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/loopback"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // mixedQueries have shapes that this release and 0.4.0 divide differently between nodes and engines. Their sums are of
@@ -37,6 +38,7 @@ var mixedQueries = []string{
 // TestQueriesAcrossReleases compares a cluster that is half upgraded, and regions of either release that query it, with
 // a standalone node of the earlier release.
 func TestQueriesAcrossReleases(t *testing.T) {
+	testenv.Long(t)
 	forReleases(t, testQueriesAcrossReleases, release08, release07, release06, release04)
 }
 

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // repeatedQueries are evaluated differently by this release and 0.7.0. They only add up integers, so that the order of series does not
@@ -31,6 +33,7 @@ var repeatedQueries = []string{
 // TestRepeatedQueriesBesideRelease070 repeats queries on a half-upgraded cluster while its samples change, and compares the answers of
 // all nodes with those of a standalone node of release 0.7.0. Each node has to ask the others, since no series has a second replica.
 func TestRepeatedQueriesBesideRelease070(t *testing.T) {
+	testenv.Long(t)
 	previous := release07.build(t)
 	beside(t)
 	rng, today := slicesRandom(t), time.Now().Truncate(day)

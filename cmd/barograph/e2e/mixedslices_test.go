@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 var (
@@ -36,6 +38,7 @@ const churnedDays = 75 // enough for a merged month
 // TestSlicesBesideRelease050 compares long graphs of a half-upgraded cluster, and of a region that queries it, with those of a node of
 // release 0.5.0, which evaluates them whole. The nodes of this release have so little memory for a query that they need slices.
 func TestSlicesBesideRelease050(t *testing.T) {
+	testenv.Long(t)
 	previous := release05.build(t)
 	beside(t)
 	rng := slicesRandom(t)
@@ -74,6 +77,7 @@ func TestSlicesBesideRelease050(t *testing.T) {
 // TestSpreadingBesideRelease060 compares aggregations that are spread over replicas of both releases with the answers of 0.6.0. At
 // the end, one replica hangs.
 func TestSpreadingBesideRelease060(t *testing.T) {
+	testenv.Long(t)
 	previous := release06.build(t)
 	beside(t)
 	rng, today := slicesRandom(t), time.Now().Truncate(day)

@@ -13,6 +13,8 @@ import (
 
 	"github.com/prometheus/common/model"
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // zonedCluster is a cluster in three zones that gets remote write, and scrapes targets that name their zones.
@@ -25,6 +27,7 @@ type zonedCluster struct {
 // A cluster that forwards writes is half upgraded from an earlier release, rolled back, upgraded and finalized. At each stage it
 // replicates every sample and scrapes every target. In the end, each target is scraped from its own zone.
 func TestZonesAcrossReleases(t *testing.T) {
+	testenv.Long(t)
 	forReleases(t, testZonesAcrossReleases, release08, release07, release06, release05)
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // replicas returns the number of a node's complete replicas, and the number of all moves, according to another node.
@@ -61,6 +62,7 @@ func (r *region) forget(n *regionNode) {
 // A fourth node joins three under load, and gets its share. Then one of the three is drained and removed, and another
 // one is lost. No acknowledged sample is lost, and no answer is ever wrong.
 func TestClusterGrowsAndShrinks(t *testing.T) {
+	testenv.Long(t)
 	beside(t)
 	r := planRegion(t, 3, "--cluster.replication-factor=2")
 	for _, n := range r.nodes[:2] { // So that the others have few shards, which move faster.

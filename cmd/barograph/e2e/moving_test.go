@@ -92,6 +92,7 @@ func (p *page) done() {
 // The commands in docs/start/moving-from-prometheus.md work as typed, there and back, together with those of
 // docs/start/moving-from-a-pushgateway.md.
 func TestMovingFromPrometheus(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	prometheus, exporter, pushgateway := testenv.Program(t, "prometheus"), testenv.Program(t, "prometheus-node-exporter"), testenv.Program(t, "prometheus-pushgateway")
 	testenv.Program(t, "curl")
@@ -173,6 +174,7 @@ func graph(t *testing.T, a promv1.API, begin time.Time) []model.SamplePair {
 
 // The commands in docs/start/moving-from-a-pushgateway.md work as typed, there and back.
 func TestMovingFromAPushgateway(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	pushgateway := testenv.Program(t, "prometheus-pushgateway")
 	testenv.Program(t, "curl")

@@ -58,6 +58,7 @@ func (s *comparedServers) keepRawSamples() {
 }
 
 func TestCompareFindsWhatAMoveBreaks(t *testing.T) {
+	testenv.Long(t)
 	beside(t)
 	const (
 		perMinute, perQuarterHour = 4, 60 // samples
@@ -106,6 +107,7 @@ groups:
 }
 
 func TestCompareNotesTheBoundOfAQuietAlert(t *testing.T) {
+	testenv.Long(t)
 	eachSource(t, func(t *testing.T, program string) {
 		s := startCompared(t, program)
 		s.write(s.source, s.history("1")...)
@@ -119,6 +121,7 @@ func TestCompareNotesTheBoundOfAQuietAlert(t *testing.T) {
 }
 
 func TestCompareAfterTheSourceHasExpiredSamples(t *testing.T) {
+	testenv.Long(t)
 	beside(t)
 	s := startCompared(t, "victoria-metrics")
 	stays, gone := s.series(noisyGauge, "m", "pod", "stays"), part(s.series(noisyGauge, "m", "pod", "gone"), 0, 10)
@@ -134,6 +137,7 @@ func TestCompareAfterTheSourceHasExpiredSamples(t *testing.T) {
 }
 
 func TestCompareReadsSeriesInBatches(t *testing.T) {
+	testenv.Long(t)
 	const summaries = 300
 	eachSource(t, func(t *testing.T, program string) {
 		s := startCompared(t, program)
@@ -167,6 +171,7 @@ func TestCompareReadsSeriesInBatches(t *testing.T) {
 }
 
 func TestCompareHistoryBehindRemoteRead(t *testing.T) {
+	testenv.Long(t)
 	beside(t)
 	s := startCompared(t, "prometheus")
 	s.write(s.source, s.series(noisyGauge, "old"))
@@ -184,6 +189,7 @@ func TestCompareHistoryBehindRemoteRead(t *testing.T) {
 }
 
 func TestMoveWithinTheLimitsOfVictoriaMetrics(t *testing.T) {
+	testenv.Long(t)
 	beside(t)
 	const metrics = 30
 	s := startCompared(t, "victoria-metrics", "-search.maxTagValues=10", "-search.maxExportSeries=8",
@@ -205,6 +211,7 @@ func TestMoveWithinTheLimitsOfVictoriaMetrics(t *testing.T) {
 }
 
 func TestImportInventsNoResets(t *testing.T) {
+	testenv.Long(t)
 	beside(t)
 	const counters = 100
 	s := startCompared(t, "victoria-metrics")
@@ -240,6 +247,7 @@ func TestImportInventsNoResets(t *testing.T) {
 }
 
 func TestImportWarnsOfOverlappingScrapes(t *testing.T) {
+	testenv.Long(t)
 	eachSource(t, func(t *testing.T, program string) {
 		s := startCompared(t, program)
 		s.keepRawSamples()

@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // manySeries is enough series to reach every replica set of nine nodes.
@@ -109,6 +111,7 @@ func otlpRequest() string {
 // On nine nodes two thirds of all samples are forwarded. Every source of samples works, and a standby region of nine nodes
 // receives them all.
 func TestNineNodes(t *testing.T) {
+	testenv.Long(t)
 	exporter := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "text/plain; version=0.0.4")
 		_, _ = io.WriteString(w, seriesLines(`scraped{i="%d"} 1`))

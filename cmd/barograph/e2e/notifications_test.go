@@ -209,6 +209,7 @@ const comparedTemplate = `{{ define "body" }}{{ template "__alertmanagerURL" . }
 // Both servers get the same changes in steps. The groups are flushed at odd seconds, between the steps. No alert ends while it is
 // muted, which leaves a stale entry in Alertmanager's log; see "Differences from Alertmanager" in docs/reference/alerting.md.
 func TestSameNotificationsAsAlertmanager(t *testing.T) {
+	testenv.Long(t)
 	program := testenv.Program(t, "prometheus-alertmanager")
 	beside(t)
 	box := &inbox{messages: map[string][]string{}}
@@ -298,6 +299,7 @@ func (w *webhook) has(alertname, status string) bool {
 }
 
 func TestAmtool(t *testing.T) {
+	testenv.Long(t)
 	amtool, program := testenv.Program(t, "amtool"), testenv.Program(t, "prometheus-alertmanager")
 	t.Parallel()
 	w := newWebhook(t)
@@ -333,6 +335,7 @@ func TestAmtool(t *testing.T) {
 
 // A real Prometheus posts to all nodes of a cluster, whose dispatcher is then killed.
 func TestPrometheusPostsAlerts(t *testing.T) {
+	testenv.Long(t)
 	prometheus := testenv.Program(t, "prometheus")
 	beside(t)
 	w := newWebhook(t)

@@ -28,6 +28,7 @@ import (
 	"github.com/barograph-db/barograph/storage/changes"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/head"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 	"github.com/barograph-db/barograph/storage/wal"
 )
 
@@ -419,6 +420,7 @@ func checkpointRecords(t *testing.T, path string) (records []head.Record) {
 
 // The fixtures have their histograms where their names say, so that they test what they are meant to.
 func TestOddFixturesOfRelease080(t *testing.T) {
+	testenv.Long(t)
 	for _, f := range oddFixtures {
 		t.Run(f.String(), func(t *testing.T) {
 			if f.name().needsWriting() {

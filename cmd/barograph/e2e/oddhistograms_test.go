@@ -20,11 +20,14 @@ import (
 	"github.com/prometheus/prometheus/model/value"
 	"github.com/prometheus/prometheus/prompb"
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // A node that starts on a directory with histograms that have stopped release 0.8.0 has every sample, and can query, flush, downsample
 // and delete them. The backup that 0.8.0 has made of them is restored whole.
 func TestOddHistogramsOfRelease080(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	for _, f := range oddFixtures {
 		t.Run(f.String(), func(t *testing.T) {

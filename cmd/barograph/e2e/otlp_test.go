@@ -16,10 +16,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/loopback"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // Flink's OpenTelemetry reporter sends over gRPC, and its counters are deltas.
 func TestFlinkByOTLP(t *testing.T) {
+	testenv.Long(t)
 	beside(t)
 	dir, addr, grpc := t.TempDir(), loopback.Address(), loopback.Address()
 	config := filepath.Join(dir, "barograph.yml")
@@ -87,6 +89,7 @@ func (c *otlpCounters) await(n *regionNode, deltas int) {
 // A cluster of 0.3.0 is upgraded while it receives OTLP. A standby and another region of that release then get the
 // start timestamps in the encoding that they know, but no deltas.
 func TestRollingUpgradeWithOTLP(t *testing.T) {
+	testenv.Long(t)
 	previous := release03.buildToUpgrade(t)
 	beside(t)
 	dir := t.TempDir()

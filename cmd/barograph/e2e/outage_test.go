@@ -115,6 +115,7 @@ scrape_configs: [{job_name: target, static_configs: [{targets: [%q]}]}]
 }
 
 func TestOutageOfOneNode(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	o, w := planOutage(), newWebhook(t)
 	args := []string{"--config.file=" + ruleFiles(t, o.rules(), alertmanagers(t, w, 1)), fmt.Sprint("--query.lookback-delta=", o.lookback)}
@@ -124,6 +125,7 @@ func TestOutageOfOneNode(t *testing.T) {
 }
 
 func TestOutageOfAllNodes(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	o, w := planOutage(), newWebhook(t)
 	r := planRegion(t, 3, "--config.file="+ruleFiles(t, o.rules(), alertmanagers(t, w, 1)), fmt.Sprint("--query.lookback-delta=", o.lookback))

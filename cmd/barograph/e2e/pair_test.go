@@ -22,6 +22,7 @@ import (
 // killed. Only the samples of one at a time are stored: no sample is doubled, and no counter resets. With -timing, at
 // most one scrape may be missing, in addition to samples that the first server had not sent yet.
 func TestPairOfPrometheus(t *testing.T) {
+	testenv.Long(t)
 	beside(t)
 	program := testenv.Program(t, "prometheus")
 	dir := t.TempDir()

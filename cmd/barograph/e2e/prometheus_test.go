@@ -93,6 +93,7 @@ var questions = []string{
 // Barograph. Both servers must give the same answers. Prometheus does not send samples from its first moments, so no
 // query looks that far back.
 func TestSameAnswersAsPrometheus(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	prometheus := testenv.Program(t, "prometheus")
 	exporter := testenv.Program(t, "prometheus-node-exporter")

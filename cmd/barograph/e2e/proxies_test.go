@@ -53,6 +53,7 @@ func statusAndBody(t *testing.T, method, url, body string, header http.Header) (
 }
 
 func TestBehindNginx(t *testing.T) {
+	testenv.Long(t)
 	beside(t)
 	const series = 30_000
 	front, addr := loopback.Address(), loopback.Address()
@@ -113,6 +114,7 @@ func TestBehindNginx(t *testing.T) {
 }
 
 func TestBehindHAProxy(t *testing.T) {
+	testenv.Long(t)
 	beside(t)
 	haproxy := testenv.Program(t, "haproxy")
 	r, front := newRegion(t, 3), loopback.Address()

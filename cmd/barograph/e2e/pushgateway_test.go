@@ -139,6 +139,7 @@ var pushes = []struct {
 // The requests of Prometheus' Go client have the same result on a node as on a Pushgateway. The node stores the metrics
 // that the Pushgateway exposes.
 func TestPushAsToAPushgateway(t *testing.T) {
+	testenv.Long(t)
 	beside(t)
 	program := testenv.Program(t, "prometheus-pushgateway")
 	dir := t.TempDir()
@@ -188,6 +189,7 @@ func pushedSeries(t *testing.T, a promv1.API) map[string]string {
 
 // The groups of a Pushgateway are saved, and pushed to a node, which then exposes the same.
 func TestImportFromAPushgateway(t *testing.T) {
+	testenv.Long(t)
 	beside(t)
 	program := testenv.Program(t, "prometheus-pushgateway")
 	dir := t.TempDir()

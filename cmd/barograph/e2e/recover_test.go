@@ -10,11 +10,14 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // Two of three machines are lost for good. The third node continues alone with all acknowledged samples, a new node
 // takes over the replicas of the lost ones, and a lost node that returns after all follows.
 func TestQuorumIsLostForGood(t *testing.T) {
+	testenv.Long(t)
 	beside(t)
 	r := newRegion(t, 3)
 	load := &regionLoad{t: t, first: time.Now().Add(-30 * time.Minute).UnixMilli()}

@@ -22,6 +22,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cluster/loopback"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 var regionsSeries = flag.Int("regions.series", 0, "series of each region in tests of several data centres, which take minutes; 0 skips them")
@@ -55,6 +56,7 @@ func follows(t *testing.T, urls, more string) string {
 
 // A copy has what its region has acknowledged, whichever of the two is killed.
 func TestCopyOfKilledProcesses(t *testing.T) {
+	testenv.Long(t)
 	beside(t)
 	dir, addr, backup := t.TempDir(), loopback.Address(), loopback.Address()
 	config := filepath.Join(dir, "copy.yml")
@@ -191,6 +193,7 @@ func since(t *testing.T, n *regionNode) (time.Time, bool) {
 // each side is killed. Five minutes later the copy has all that was acknowledged. Then the region is lost. Its copy is promoted: it
 // takes writes, and its alerts go on.
 func TestCopyAtAnotherSite(t *testing.T) {
+	testenv.Long(t)
 	apart(t)
 	sh, bj := newSite(t, 1), newSite(t, 2)
 	l := link(bj, sh, "100mbit")

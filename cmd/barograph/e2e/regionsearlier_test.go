@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/loopback"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // ask returns the body of an answer, of which nothing was kept from earlier ones.
@@ -47,6 +48,7 @@ func write(t *testing.T, addr, text string) {
 
 // Regions and standbys of the first release that has them work together with those of this build.
 func TestRegionsOfAnEarlierBuild(t *testing.T) {
+	testenv.Long(t)
 	apart(t)
 	type end struct{ region, program, addr, backup string }
 	old := end{"shanghai", release02.build(t), loopback.Address(), loopback.Address()}
@@ -89,6 +91,7 @@ groups:
 
 // A data directory of the release before regions is opened with regions. Each series and alert is as before.
 func TestRegionsWithOldData(t *testing.T) {
+	testenv.Long(t)
 	apart(t)
 	dir, addr := t.TempDir(), loopback.Address()
 	config := filepath.Join(dir, "barograph.yml")

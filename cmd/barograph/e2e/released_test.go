@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/loopback"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // withRemoteWrite returns the flag for a configuration with remote_write, which the releases of the fixtures ignored.
@@ -34,6 +35,7 @@ func requireNotSending(t *testing.T, addr string) {
 // TestReleasedData opens what a node of 0.1 left when it was killed: a part, a checkpoint and a log with floats, histograms, stale
 // markers, exemplars and metadata. Each answer is that of 0.1, also after a second kill.
 func TestReleasedData(t *testing.T) {
+	testenv.Long(t)
 	beside(t)
 	dir := t.TempDir()
 	out, err := exec.Command("tar", "-xzf", "testdata/released-0.1.tar.gz", "-C", dir).CombinedOutput()
@@ -58,6 +60,7 @@ func TestReleasedData(t *testing.T) {
 // TestReleasedCluster opens what four nodes of release 0.2.0, which has no forwarding, left when they were killed. The fourth was
 // killed first, so the others have hints for it. The cluster delivers them, switches to forwarding, and answers as before.
 func TestReleasedCluster(t *testing.T) {
+	testenv.Long(t)
 	beside(t)
 	r := planRegion(t, 4, "--storage.retention=100y", withRemoteWrite(t))
 	release02.unpack(t, r.dir)

@@ -227,6 +227,7 @@ func (f *forwarding) alsoScraped(s *model.SampleStream, i int, v model.SampleVal
 // another Barograph. A follower and then the leader are killed, and the receivers restart each time. Each receiver ends
 // with every timestamp that the cluster has.
 func TestRemoteWriteToRealReceivers(t *testing.T) {
+	testenv.Long(t)
 	beside(t)
 	f := newForwarding(t)
 	f.startReceivers()

@@ -11,10 +11,13 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // An operator copies the data directory to a larger disk and links to it, but does not stop the node first.
 func TestDataDirectoryIsReplacedWhileTheNodeRuns(t *testing.T) {
+	testenv.Long(t)
 	for name, flushes := range map[string]bool{"before a flush": true, "on an idle node": false} {
 		t.Run(name, func(t *testing.T) {
 			beside(t)

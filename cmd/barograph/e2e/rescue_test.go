@@ -15,6 +15,8 @@ import (
 
 	"github.com/prometheus/common/model"
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 const (
@@ -25,6 +27,7 @@ const (
 // A removed node returns with the last copy of its shards, after the loss was acknowledged. The command of the problem brings every
 // sample back.
 func TestRescueSnapshotIsImportedByItsCommand(t *testing.T) {
+	testenv.Long(t)
 	beside(t)
 	r := planRegion(t, 3, "--cluster.replication-factor=1")
 	r.dir = filepath.Join(r.dir, "an operator's data")

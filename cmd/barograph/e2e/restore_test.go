@@ -40,6 +40,7 @@ func firstCount(t *testing.T, load *regionLoad, n *regionNode) (batches float64)
 // Series that were deleted by mistake are restored while one node is down. That node has missed both the deletion and the
 // restore, but answers correctly as soon as it is back. The series survive its repair, and are in later backups.
 func TestUndoingADeletion(t *testing.T) {
+	testenv.Long(t)
 	beside(t)
 	r := planRegion(t, 3)
 	backups := filepath.Join(r.dir, "backups")
@@ -87,6 +88,7 @@ func TestUndoingADeletion(t *testing.T) {
 
 // The commands in docs/operations/backup.md work as typed.
 func TestBackupManual(t *testing.T) {
+	testenv.Long(t)
 	beside(t)
 	testenv.Program(t, "curl")
 	if !ownLocalhost(t) {

@@ -39,6 +39,7 @@ type rollback struct {
 // All nodes of an earlier release are upgraded, work, flush and back up, and go back. Once the upgrade is finalized, that is refused.
 // The backup, a standby and a destination of remote write keep up throughout, and the first two get every backfill.
 func TestRollbackToPreviousRelease(t *testing.T) {
+	testenv.Long(t)
 	prometheus := testenv.Program(t, "prometheus")
 	for _, rel := range []release{release08, release07, release06, release05, release04} {
 		for name, size := range rollbackSizes {
@@ -82,6 +83,7 @@ func (r *rollback) upgradeTwice(from release) {
 // Nodes that have never finalized the upgrade to a release can return to it, or to the one before. Once they have finalized it, they
 // can return only to that release.
 func TestRollbackPastUnfinalizedRelease(t *testing.T) {
+	testenv.Long(t)
 	prometheus := testenv.Program(t, "prometheus")
 	for from, next := range map[release]release{release07: release08, release06: release07, release05: release06} {
 		for name, size := range rollbackSizes {

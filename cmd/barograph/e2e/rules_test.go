@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/loopback"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // ruleFiles writes a configuration with these rules and Alertmanagers, and returns its name.
@@ -49,6 +50,7 @@ groups:
 // Real Alertmanagers, a single one and a pair, get an alert once it has been pending for its time, and get its end.
 // They send one notification of each change.
 func TestAlert(t *testing.T) {
+	testenv.Long(t)
 	beside(t)
 	for n := range 2 {
 		t.Run(fmt.Sprint(n+1), func(t *testing.T) {

@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/loopback"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // movedRules returns a rule file with a group of this name.
@@ -64,6 +65,7 @@ func awaitEvaluations(t *testing.T, a promv1.API, span time.Duration, groups ...
 // Rules are renamed, and move between files and the API, with reloads and restarts. During all that their series exist,
 // and a real Alertmanager has a single alert, with one notification. Once the rules are gone the series end.
 func TestRulesMove(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	w := newWebhook(t)
 	managers := alertmanagers(t, w, 1)

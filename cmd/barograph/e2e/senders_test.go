@@ -82,6 +82,7 @@ func (e *exporter) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
 
 // At the limit of active series, known series of real senders continue without a gap, whatever the senders retry.
 func TestSendersAtTheLimitOfSeries(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	const (
 		first  = ""

@@ -10,11 +10,14 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // A process is suspended for a while, like during a migration of its machine, and the others continue without it. When
 // it continues, it answers requests from the time between, but not with its outdated state.
 func TestStoppedNode(t *testing.T) {
+	testenv.Long(t)
 	beside(t)
 	r := newRegion(t, 3)
 	load := &regionLoad{t: t, first: time.Now().Add(-30 * time.Minute).UnixMilli(), pause: 10 * time.Millisecond}

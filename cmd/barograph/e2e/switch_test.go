@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/loopback"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 var switchSeries = flag.Int("switch.series", 0, "measure the pause of writes in a planned switch with so many series")
@@ -108,6 +109,7 @@ func awaitRoles(primary, standby *switchSite) {
 
 // A failover, the old site's return and a failback take two commands, also the second time. An archive follows along.
 func TestSwitchingSites(t *testing.T) {
+	testenv.Long(t)
 	beside(t)
 	a, b, archive := newSwitchSite(t, binary), newSwitchSite(t, binary), newSwitchSite(t, binary)
 	first := following("start_as: primary", b)
@@ -143,6 +145,7 @@ func TestSwitchingSites(t *testing.T) {
 
 // The check reports what differs, and a shorter retention needs --force.
 func TestCheckOfPromotion(t *testing.T) {
+	testenv.Long(t)
 	beside(t)
 	a, b := newSwitchSite(t, binary), newSwitchSite(t, binary)
 	a.config = fmt.Sprintf("scrape_configs: [{job_name: j, static_configs: [{targets: ['%s']}]}]", a.addr)
@@ -170,6 +173,7 @@ func TestCheckOfPromotion(t *testing.T) {
 
 // With a site of release 0.4.0, or one that is not finalized, the manual procedure works, and the commands name its steps.
 func TestSwitchingWithAnEarlierRelease(t *testing.T) {
+	testenv.Long(t)
 	previous := release04.build(t)
 	for name, program := range map[string]string{"0.4.0": previous, "not finalized": binary} {
 		t.Run(name, func(t *testing.T) {

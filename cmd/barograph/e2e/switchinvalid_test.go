@@ -10,10 +10,13 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // Nodes restart when their role changes. An edit that was never loaded must not end them, also at the second switch.
 func TestSwitchWithInvalidFiles(t *testing.T) {
+	testenv.Long(t)
 	beside(t)
 	rules := filepath.Join(t.TempDir(), "rules.yml")
 	require.NoError(t, os.WriteFile(rules, []byte("groups: [{name: g, rules: [{record: still_loaded, expr: vector(1)}]}]"), 0o600))

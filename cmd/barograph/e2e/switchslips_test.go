@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 func (s *switchSite) send(method, path, body string) {
@@ -47,6 +49,7 @@ func awaitAdded(name string, sites ...*switchSite) {
 
 // Each slip begins with a primary and a standby that name each other.
 func TestSlipsWithSites(t *testing.T) {
+	testenv.Long(t)
 	const first = "start_as: primary"
 	for name, slip := range map[string]func(t *testing.T, a, b *switchSite){
 		"the primary returns empty": func(t *testing.T, a, b *switchSite) {
@@ -144,6 +147,7 @@ func TestSlipsWithSites(t *testing.T) {
 
 // A primary that gets start_as after an empty site has started with it yields, but hands over all that it has.
 func TestEmptySiteStartsFirst(t *testing.T) {
+	testenv.Long(t)
 	beside(t)
 	a, b := newSwitchSite(t, binary), newSwitchSite(t, binary)
 	a.start("")
@@ -159,6 +163,7 @@ func TestEmptySiteStartsFirst(t *testing.T) {
 
 // After a failback, the backups of the first site take neither the other site's deletions nor its own superseded repeats for a loss.
 func TestBackupsAfterAFailback(t *testing.T) {
+	testenv.Long(t)
 	beside(t)
 	a, b := newSwitchSite(t, binary), newSwitchSite(t, binary)
 	bucket := "file://" + t.TempDir()

@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/trust/trusttest"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // trustIn creates a node's certificates and keys in a folder beside its data, and returns the flags for them.
@@ -53,6 +54,7 @@ func (r *region) metric(n *regionNode, name string) float64 {
 // Three nodes use TLS, and gossip with a key. Both are changed while the nodes run, and no write or query fails. Nodes
 // without them stay out.
 func TestClusterOfTrust(t *testing.T) {
+	testenv.Long(t)
 	beside(t)
 	r := planRegion(t, 3)
 	old, fresh := trusttest.NewCA(t, "old"), trusttest.NewCA(t, "fresh")

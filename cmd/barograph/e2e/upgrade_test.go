@@ -77,6 +77,7 @@ func (r *region) upgrade(n *regionNode, load *regionLoad) {
 // Three nodes of an earlier release, and their standby, are upgraded under load, one at a time. With each mix of versions the standby,
 // the backup and a destination of remote write keep up, and in the end each of them has every acknowledged sample.
 func TestRollingUpgradeFromRelease(t *testing.T) {
+	testenv.Long(t)
 	forReleases(t, testRollingUpgradeFromRelease, release08, release07, release06, release03)
 }
 
@@ -137,6 +138,7 @@ func testRollingUpgradeFromRelease(t *testing.T, rel release) {
 // A cluster of release 0.2.0 is upgraded under load, one node at a time, and then regrouped. No acknowledged sample is
 // ever missing or doubled, and every node that runs answers every write and query.
 func TestUpgradeAndRegroup(t *testing.T) {
+	testenv.Long(t)
 	if *upgradeNodes == 0 {
 		t.Skip("takes minutes; see `make upgrade`")
 	}

@@ -22,6 +22,8 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/prompb"
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 var yearsTrial = flag.Duration("years.trial", 0, "how long the nodes of TestYears run before they trust their clock and fold days; released ones wait for an hour. 0 skips the test")
@@ -31,6 +33,7 @@ const day = 24 * time.Hour
 // TestYears gives three nodes a year of samples, and then the setting that keeps 30 days of them and windows of the others. While
 // they fold the old days, one node is away and another one is replaced. All the time each node draws the same year.
 func TestYears(t *testing.T) {
+	testenv.Long(t)
 	if *yearsTrial == 0 {
 		t.Skip("takes minutes; see `make years`")
 	}

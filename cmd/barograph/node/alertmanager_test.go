@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // withAlertmanager adds an alertmanager.yml to a configuration.
@@ -45,6 +47,7 @@ func TestErrorInAlertmanagerFile(t *testing.T) {
 }
 
 func TestKeyStopsOutsideAlertmanagers(t *testing.T) {
+	testenv.Slow(t)
 	addr, received := fakeAlertmanager(t)
 	cfg := testConfig(t, fmt.Sprintf("{rule_files: [r.yml], alerting: {alertmanagers: [{static_configs: [{targets: ['%s']}]}]}, barograph: {notifications: {enabled: false}}}", addr))
 	put(t, cfg, "r.yml", "groups: [{name: g, interval: 1s, query_offset: 8s, rules: [{alert: Drill, expr: vector(1)}]}]")

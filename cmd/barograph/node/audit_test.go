@@ -14,6 +14,7 @@ import (
 
 	"github.com/barograph-db/barograph/cmd/barograph/access"
 	"github.com/barograph-db/barograph/cmd/barograph/audit"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 func TestEveryChangeIsAudited(t *testing.T) {
@@ -127,6 +128,7 @@ func TestAuditLogWithoutAccessControl(t *testing.T) {
 }
 
 func TestQueryLog(t *testing.T) {
+	testenv.Slow(t)
 	cfg := testConfig(t, "global: {query_log_file: queries.log}\n"+auditUsers(t))
 	path := filepath.Join(filepath.Dir(cfg.ConfigFile), "queries.log")
 	r := start(t, cfg)

@@ -9,10 +9,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/trust/trusttest"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // A node follows its rule files, secrets and keys by itself, but widens a scope only when it is told to.
 func TestAutoReload(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	const user = "barograph: {access: {anonymous: {roles: [admin]}, users: [{name: a, token_file: token, roles: [read]"
 	cfg, files := ofCluster(t, trusttest.NewCA(t, "ours"))

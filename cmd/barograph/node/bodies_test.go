@@ -133,6 +133,7 @@ func TestUploadsAreNotStored(t *testing.T) {
 }
 
 func TestFormsInBodies(t *testing.T) {
+	testenv.Slow(t)
 	r, _ := startWithAllRoutes(t)
 	for _, c := range []struct{ path, name, value, says string }{
 		{"/api/v1/query", "query", "40+2", `"42"`},

@@ -18,6 +18,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/push/groups"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // snapshotsDir is the directory in which the storage creates snapshots.
@@ -33,6 +34,7 @@ func snapshotName(t *testing.T, response string) string {
 
 // TestImportCatalog restores a backup that is four days old.
 func TestImportCatalog(t *testing.T) {
+	testenv.Slow(t)
 	r := start(t, testConfig(t, "barograph: {"+quiet+", push: {interval: 1s}}"))
 	then := time.Now().Add(-4 * 24 * time.Hour)
 	text := fmt.Sprintf("size{job=\"backup\"} 7 %d\nALERTS_FOR_STATE{alertname=\"Long\",job=\"backup\"} %d %[1]d\n", then.UnixMilli(), then.Add(-time.Hour).Unix())

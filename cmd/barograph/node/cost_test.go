@@ -19,6 +19,7 @@ import (
 
 	"github.com/barograph-db/barograph/cmd/barograph/retention"
 	"github.com/barograph-db/barograph/querier/usage"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 const noSelfScrape = "barograph: {self_scrape: {enabled: false}}\n"
@@ -165,6 +166,7 @@ func TestUsageFollowsTheScope(t *testing.T) {
 }
 
 func TestReceiveRelabelConfigs(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	const rules = `
 rule_files: [rules.yml]

@@ -8,9 +8,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 func TestNodeRefusesTheFoldersOfADataDirectory(t *testing.T) {
+	testenv.Slow(t)
 	const raftLog, database, writeAheadLog = "a Raft log", "a Pebble database", "a write-ahead log"
 	for name, c := range map[string]struct {
 		clustered bool

@@ -12,10 +12,13 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // Failing service discovery is reported and logged for Alertmanagers, and for each of the jobs that share it.
 func TestFailingDiscovery(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	var repaired atomic.Bool
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

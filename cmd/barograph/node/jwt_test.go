@@ -8,9 +8,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cmd/barograph/access/oidc/oidctest"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 func TestTokensOfAnIdentityProvider(t *testing.T) {
+	testenv.Slow(t)
 	p := oidctest.New(t)
 	p.Down.Store(true)
 	cfg := testConfig(t, fmt.Sprintf(`

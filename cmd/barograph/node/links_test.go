@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/trust/trusttest"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // links is an Alertmanager that keeps the source link of the last alert.
@@ -45,6 +46,7 @@ func (l *links) get() string {
 
 // The link in an alert opens the page with the alert's query, also with TLS and under a route prefix.
 func TestLinksInAlerts(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for name, prefix := range map[string]string{"plain": "", "prefix": "/barograph"} {
 		t.Run(name, func(t *testing.T) {

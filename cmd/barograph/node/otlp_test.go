@@ -12,6 +12,8 @@ import (
 	"github.com/klauspost/compress/snappy"
 	"github.com/prometheus/prometheus/prompb"
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // exported returns an OTLP request with one sample of a metric.
@@ -58,6 +60,7 @@ func counted(metric string, temporality int, end time.Time, values ...int) strin
 }
 
 func TestDeltas(t *testing.T) {
+	testenv.Slow(t)
 	for _, features := range []string{"", "promql-delayed-name-removal,use-start-timestamps,created-timestamp-zero-ingestion"} {
 		cfg := testConfig(t, "")
 		cfg.Features = []string{"promql-experimental-functions,promql-extended-range-selectors", features}
@@ -129,6 +132,7 @@ func TestDeltas(t *testing.T) {
 
 // Receivers would compute wrong rates from deltas.
 func TestDeltasAreNotPassedOn(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	s := newSink(t)
 	r := start(t, testConfig(t, s.config("")))

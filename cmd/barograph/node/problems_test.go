@@ -83,6 +83,7 @@ func TestProblemsAtTheStart(t *testing.T) {
 
 // A node reports a region that does not respond, a target file that it cannot read, and series with two sources.
 func TestProblemsOfRegionsTargetsAndPushes(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	cfg := testConfig(t, `
 scrape_configs:

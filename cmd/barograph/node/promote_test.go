@@ -12,10 +12,13 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // TestPromote has a copy take the place of its region, whose alerts go on, and become a copy again.
 func TestPromote(t *testing.T) {
+	testenv.Slow(t)
 	region := startRegion(t, "shanghai", "barograph: {"+quiet+"}")
 	now := time.Now().Add(-30 * time.Second) // Rules look 8 seconds back, so that they need not wait for samples.
 	text := fmt.Sprintf("m 1 %d\nALERTS_FOR_STATE{alertname=\"Long\"} %d %d\n", now.UnixMilli(), now.Add(-time.Hour).Unix(), now.UnixMilli())

@@ -13,6 +13,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/loopback"
 	"github.com/barograph-db/barograph/ingest/push"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // askPort sends a request to a port of this machine.
@@ -149,6 +150,7 @@ func TestPushesAsScraped(t *testing.T) {
 
 // A single node that becomes part of a cluster keeps its pushed groups.
 func TestPushesOfANodeThatJoins(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	cfg := testConfig(t, "barograph: {push: {interval: 1s}}")
 	r := start(t, cfg)

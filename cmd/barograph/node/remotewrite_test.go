@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/protocol"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // sink is a remote write receiver that remembers which series it has got.
@@ -178,6 +179,7 @@ func TestRemoteWriteLeavesOutUnusableEntries(t *testing.T) {
 
 // Nothing that descends from a data directory of an earlier release sends until that is enabled.
 func TestRemoteWriteIsOffAfterAnUpgrade(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	s := newSink(t)
 	cfg := testConfig(t, "barograph: {"+quiet+"}")

@@ -13,6 +13,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/storage"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 const (
@@ -99,6 +100,7 @@ func TestPrometheusRetentionOnNewData(t *testing.T) {
 
 // Nothing that descends from a data directory of a release that ignored the key deletes more because of it.
 func TestPrometheusRetentionAfterAnUpgrade(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	cfg := testConfig(t, "")
 	require.NoError(t, start(t, cfg).stop())
@@ -122,6 +124,7 @@ func TestPrometheusRetentionAfterAnUpgrade(t *testing.T) {
 }
 
 func TestJoiningNodeTakesTheClustersRetention(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	cfg := testConfig(t, yearRetention)
 	cfg.Cluster = clusterOfOne("year")

@@ -248,6 +248,7 @@ barograph: {self_scrape: {enabled: false}, limits: {active_series: 1}}
 }
 
 func TestRuleAPI(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	cfg := testConfig(t, ruleConfig)
 	put(t, cfg, "chain.rules", chainRules)

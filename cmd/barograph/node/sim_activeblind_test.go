@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/ingest/feed/standby/site"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // The end that the primary has withheld must not wait for its next group_interval.
@@ -136,6 +137,7 @@ func TestIsolatedSiteConfirmsItsAlertsOnReturn(t *testing.T) {
 }
 
 func TestReceiverReturnsToTwoSites(t *testing.T) {
+	testenv.Slow(t)
 	withIdlePair(t, func(t *testing.T, m *activeSites) {
 		m.webhook.down.Store(true)
 		var names []string

@@ -14,6 +14,7 @@ import (
 
 	"github.com/barograph-db/barograph/cmd/barograph/server"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // These seeds give standalone nodes, with short intervals between notifications, and with those of Alertmanager's default route.
@@ -45,6 +46,7 @@ func withIdlePairOf(t *testing.T, seed uint64, test func(*testing.T, *activeSite
 }
 
 func TestTrafficOfActiveSitesIsIndependentOfSeries(t *testing.T) {
+	testenv.Slow(t)
 	withIdlePair(t, func(t *testing.T, m *activeSites) {
 		const groups, seriesPerGroup, span = 200, 100, 3 * time.Minute
 		sent := func() (sum uint64) {
@@ -124,6 +126,7 @@ func TestNewActiveSitesNotifyOnce(t *testing.T) {
 
 // From its first response on, a site that has returned either has the samples of its outage or warns that it may lack them.
 func TestActiveSiteWarnsUntilItIsFilled(t *testing.T) {
+	testenv.Slow(t)
 	for name, tc := range map[string]struct{ secondary, rebuilt, alone bool }{
 		"primary":           {},
 		"secondary":         {secondary: true},

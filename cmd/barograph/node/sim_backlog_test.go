@@ -109,7 +109,7 @@ func (a *simAlertmanager) heardOf(name string, resolved bool) bool {
 // A sender needs longer than the grace period for its backlog, and the node that evaluates the rules restarts meanwhile.
 func TestSlowBacklog(t *testing.T) {
 	testenv.NoRace(t)
-	testenv.Slow(t)
+	testenv.Long(t)
 	afterOutage(t, func(ctx context.Context, m *simulation, sending *sync.WaitGroup) {
 		for name, speed := range map[string]float64{"fast": 4, "slow": 1.2} {
 			sending.Go(func() { m.replay(ctx, name, time.Now(), speed, m.writeDegrees) })
@@ -154,7 +154,7 @@ func hasValueNear(recorded map[int64]float64, at int64, value float64) bool {
 // Neither a text import nor history that is sent by remote write extends the grace period, although both advance.
 func TestImportsAreNoBacklog(t *testing.T) {
 	testenv.NoRace(t)
-	testenv.Slow(t)
+	testenv.Long(t)
 	afterOutage(t, func(ctx context.Context, m *simulation, sending *sync.WaitGroup) {
 		sending.Go(func() { m.replay(ctx, "slow", time.Now(), 1.1, importDegrees) })
 		sending.Go(func() { m.replay(ctx, "history", time.Now().Add(-30*time.Minute), 3, m.writeDegrees) })

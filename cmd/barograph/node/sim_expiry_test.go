@@ -278,7 +278,7 @@ func (a *aging) fault() (end func()) {
 // Rules change at random while nodes are down, lose their disks, join, and are restored. Midnight passes in between.
 func TestRetentionRulesAgainstAModel(t *testing.T) {
 	testenv.NoRace(t)
-	testenv.Slow(t)
+	testenv.Long(t)
 	for seed := range uint64(2) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			simulateCatalog(t, func(t *testing.T) { ageAtRandom(t, seed) })

@@ -82,7 +82,7 @@ func (c *slipCluster) requireRefusal(text string) {
 
 func TestMemberRestartsWithAMistake(t *testing.T) {
 	testenv.NoRace(t)
-	testenv.Slow(t)
+	testenv.Long(t)
 	for name, slip := range map[string]struct {
 		edit func(*Config)
 		// At most one of these is set. unready is the reason of /-/ready?whole=true.
@@ -178,7 +178,7 @@ func TestDetachedMemberRejoins(t *testing.T) {
 
 func TestRejoinSavesTheSamplesOfForeignShards(t *testing.T) {
 	testenv.NoRace(t)
-	testenv.Slow(t)
+	testenv.Long(t)
 	withSlipClusterOf(t, 4, func(c *slipCluster) {
 		n := c.victim
 		right := n.cfg
@@ -253,6 +253,7 @@ func TestOnlyMemberStartsWithoutItsFlags(t *testing.T) {
 }
 
 func TestUndrain(t *testing.T) {
+	testenv.Slow(t)
 	testenv.NoRace(t)
 	withSlipCluster(t, func(c *slipCluster) {
 		for _, lasts := range []time.Duration{0, time.Second, time.Minute, overDropHold} {

@@ -59,7 +59,7 @@ func TestMonthOfOperations(t *testing.T) {
 		return
 	}
 
-	testenv.Slow(t)
+	testenv.Long(t)
 	var seeds []uint64
 	if *monthFailed {
 		seeds = slices.Clone(failedMonths)

@@ -28,7 +28,7 @@ groups:
 // each timestamp has its true value.
 func TestOutageOfAllNodes(t *testing.T) {
 	testenv.NoRace(t)
-	testenv.Slow(t)
+	testenv.Long(t)
 	bubble.Test(t, func(t *testing.T) {
 		m := newScenario(t, 3, 3)
 		defer func() {

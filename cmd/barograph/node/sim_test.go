@@ -62,19 +62,24 @@ func TestSimulation(t *testing.T) {
 		bubble.Test(t, func(t *testing.T) { newSimulation(t, *simSeed).run() })
 		return
 	}
-	simulate(t, "TestSimulation", simSeeds, simLimit)
+	simulateSeeds(t, "TestSimulation", simSeeds, simLimit) // `make test` has this one simulation.
 }
 
-// simulate runs a test with its first seeds and those that have failed before, or with new ones for the time of -sim.time. Each
-// seed has a process of its own.
+// simulate is simulateSeeds for a long test.
 func simulate(t *testing.T, name string, first uint64, limit time.Duration) {
-	testenv.Slow(t) // The goroutines below cannot skip the test.
+	testenv.Long(t)
+	simulateSeeds(t, name, first, limit)
+}
+
+// simulateSeeds runs a test with its first seeds and those that have failed before, or with new ones for the time of -sim.time. Each
+// seed has a process of its own.
+func simulateSeeds(t *testing.T, name string, first uint64, limit time.Duration) {
 	seeds := make(chan uint64)
 	var workers sync.WaitGroup
 	for range max(2, runtime.GOMAXPROCS(0)/2) {
 		workers.Go(func() {
 			for seed := range seeds {
-				apart(t, name, limit, fmt.Sprint("-sim.seed=", seed))
+				runApart(t, name, limit, fmt.Sprint("-sim.seed=", seed))
 			}
 		})
 	}
@@ -99,10 +104,16 @@ func simulate(t *testing.T, name string, first uint64, limit time.Duration) {
 	}
 }
 
-// apart runs a test in a process of its own, with flags, for so long at most. Such tests run beside each other: each keeps one processor busy.
+// apart is runApart for a long test.
 func apart(t *testing.T, name string, limit time.Duration, flags ...string) {
 	t.Helper()
-	testenv.Slow(t)
+	testenv.Long(t)
+	runApart(t, name, limit, flags...)
+}
+
+// runApart runs a test in a process of its own, with flags, for so long at most. Such tests run beside each other: each keeps one processor busy.
+func runApart(t *testing.T, name string, limit time.Duration, flags ...string) {
+	t.Helper()
 	cmd := exec.Command(os.Args[0], "-test.run=^"+name+"$", "-test.v", fmt.Sprint("-test.timeout=", limit))
 	cmd.Args = append(cmd.Args, flags...)
 	flag := strings.Join(flags, " ")
