@@ -47,20 +47,28 @@ type fixture struct {
 type fixtureSource struct {
 	release    release
 	standalone bool
+	// trialOf is a later release that has run on the data, and has not been finalized.
+	trialOf release
 }
 
 // name takes the place of the release in the name of the archive.
 func (s fixtureSource) name() release {
-	if s.standalone {
+	switch {
+	case s.standalone:
 		return s.release + "-standalone"
+	case s.trialOf != "":
+		return s.trialOf + "-trial"
 	}
 	return s.release
 }
 
 // String returns the name of the subtest.
 func (s fixtureSource) String() string {
-	if s.standalone {
+	switch {
+	case s.standalone:
 		return s.release.version() + "/standalone"
+	case s.trialOf != "":
+		return s.trialOf.version() + "/trial"
 	}
 	return s.release.version() + "/cluster"
 }
@@ -87,38 +95,86 @@ const (
 	unreachable = "remote_write: [{url: 'http://127.0.0.1:1/write'}]\n"
 )
 
+// fixtureSources have written a fixture each. Those of 0.2.0, and of a standalone 0.1.0, are in released_test.go.
+var fixtureSources = []fixtureSource{
+	{release: release01},
+	{release: release03},
+	{release: release04},
+	{release: release04, standalone: true},
+	{release: release05},
+	{release: release05, standalone: true},
+	{release: release06},
+	{release: release06, standalone: true},
+	{release: release07},
+	{release: release07, standalone: true},
+	{release: release07, trialOf: release08},
+	{release: release08},
+	{release: release08, standalone: true},
+}
+
+// unpack returns nodes with the data directories of the fixture, which have not been configured or started.
+func (s fixtureSource) unpack(t *testing.T) (*region, fixture) {
+	r := s.plan(t, fixtureRetention)
+	s.name().unpack(t, r.dir)
+	return r, readFixture(t, r.dir)
+}
+
+func readFixture(t *testing.T, dir string) (f fixture) {
+	text, err := os.ReadFile(filepath.Join(dir, fixtureFile))
+	require.NoError(t, err)
+	require.NoError(t, json.Unmarshal(text, &f))
+	return f
+}
+
+func (f fixture) save(t *testing.T, dir string) {
+	text, err := json.Marshal(f)
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(filepath.Join(dir, fixtureFile), text, 0o600))
+}
+
+// ownBackup returns the backup in the directory of a fixture.
+func (r *region) ownBackup() bucket.Config {
+	return bucket.Config{URL: "file://" + filepath.Join(r.dir, "backup")}
+}
+
+// configureForFixture configures nodes that are to open the fixture of a release, and to continue its backup.
+func (r *region) configureForFixture(rel release, backupEvery string) {
+	settings := rel.retentionRules()
+	if rel.since(release05) {
+		settings += settingsOf05(loopback.Address(), "")
+	}
+	// A loaded group is first repeated up to an interval later.
+	r.configure(rel.backupSettings(r.ownBackup(), backupEvery, shorterKeep) + "  push: {interval: 1s}\n" + settings + unreachable)
+	r.enableFeaturesOf(rel)
+}
+
+// restoreElsewhere restores the backup of a fixture's nodes into a new node, and returns that.
+func (r *region) restoreElsewhere(rel release) *region {
+	target := planRegion(r.t, 1, fixtureRetention)
+	target.enableFeaturesOf(rel)
+	target.configure("barograph: {push: {interval: 1s}}")
+	target.start()
+	mustRun(r.t, r.ownBackup(), "restore", "--from="+r.ownBackup().URL, "--url=http://"+target.nodes[0].web)
+	return target
+}
+
 // A cluster that is started on the data directories of a release answers as that did, and so does one that its backup is restored into.
 func TestFixturesOfReleases(t *testing.T) {
 	testenv.Long(t)
-	sources := []fixtureSource{
-		{release: release01},
-		{release: release03},
-		{release: release04},
-		{release: release04, standalone: true},
-		{release: release05},
-		{release: release05, standalone: true},
-		{release: release06},
-		{release: release06, standalone: true},
-		{release: release07},
-		{release: release07, standalone: true},
-		{release: release08},
-		{release: release08, standalone: true},
-	}
-	for _, source := range sources {
-		if source.name().needsWriting() {
+	for _, source := range fixtureSources {
+		switch {
+		case !source.name().needsWriting():
+		case source.trialOf != "":
+			source.writeTrial(t)
+		default:
 			source.write(t)
 		}
 	}
 	beside(t)
-	for _, source := range sources {
+	for _, source := range fixtureSources {
 		t.Run(source.String(), func(t *testing.T) {
 			rel := source.release
-			r := source.plan(t, fixtureRetention)
-			source.name().unpack(t, r.dir)
-			var f fixture
-			text, err := os.ReadFile(filepath.Join(r.dir, fixtureFile))
-			require.NoError(t, err)
-			require.NoError(t, json.Unmarshal(text, &f))
+			r, f := source.unpack(t)
 			if rel == release01 {
 				r.configure(unreachable)
 				r.start()
@@ -126,13 +182,8 @@ func TestFixturesOfReleases(t *testing.T) {
 				requireNotSending(t, r.nodes[0].web)
 				return
 			}
-			backup := bucket.Config{URL: "file://" + filepath.Join(r.dir, "backup")}
 			restore := func() {
-				target := planRegion(t, 1, fixtureRetention)
-				target.enableFeaturesOf(rel)
-				target.configure("barograph: {push: {interval: 1s}}")
-				target.start()
-				mustRun(t, backup, "restore", "--from="+backup.URL, "--url=http://"+target.nodes[0].web)
+				target := r.restoreElsewhere(rel)
 				f.check(target)
 				if rel.since(release07) {
 					target.requireRepeatedGroups()
@@ -141,13 +192,7 @@ func TestFixturesOfReleases(t *testing.T) {
 			}
 			restore()
 
-			settings := rel.retentionRules()
-			if rel.since(release05) {
-				settings += settingsOf05(loopback.Address(), "")
-			}
-			// A loaded group is first repeated up to an interval later.
-			r.configure(rel.backupSettings(backup, "2s", shorterKeep) + "  push: {interval: 1s}\n" + settings + unreachable)
-			r.enableFeaturesOf(rel)
+			r.configureForFixture(rel, "2s")
 			r.start()
 			f.check(r)
 			if rel.since(release04) {
@@ -164,7 +209,7 @@ func TestFixturesOfReleases(t *testing.T) {
 			if rel.since(release07) {
 				r.requireRepeatedGroups()
 			}
-			r.backUp(backup) // It continues the release's backup.
+			r.backUp(r.ownBackup()) // It continues the release's backup.
 			if rel.since(release08) {
 				f.checkRecordsOf08(r)
 			}
@@ -182,6 +227,9 @@ func (f fixture) check(r *region) {
 	for _, n := range r.nodes {
 		for path, want := range f.Answers {
 			require.JSONEq(r.t, string(want), string(dataOf(r.t, n.web, path)), "%s: %s", n.name, path)
+		}
+		if f.Rules == "" { // as in released_test.go
+			continue
 		}
 		eventually(r.t, time.Minute, n.name+" has the rules", func() bool { return strings.Contains(r.text(n, "/config/v1/rules"), "Warm") })
 		require.YAMLEq(r.t, f.Rules, r.text(n, "/config/v1/rules"), n.name)
@@ -202,7 +250,7 @@ func dataOf(t *testing.T, addr, path string) json.RawMessage {
 // write runs the release, and stores what it leaves behind.
 func (s fixtureSource) write(t *testing.T) {
 	rel, r, begin := s.release, s.plan(t), time.Now()
-	backup, contents := bucket.Config{URL: "file://" + filepath.Join(r.dir, "backup")}, []string{fixtureFile}
+	backup, contents := r.ownBackup(), []string{fixtureFile}
 	for _, n := range r.nodes {
 		contents = append(contents, n.name)
 	}
@@ -325,8 +373,30 @@ func (s fixtureSource) write(t *testing.T) {
 		f.requireFormatsOf08(r)
 	}
 
-	text, err := json.Marshal(f)
-	require.NoError(t, err)
-	require.NoError(t, os.WriteFile(filepath.Join(r.dir, fixtureFile), text, 0o600))
+	f.save(t, r.dir)
 	s.name().pack(t, r.dir, contents...)
+}
+
+// writeTrial runs the later release on the fixture of the earlier one, and stores what it leaves behind.
+func (s fixtureSource) writeTrial(t *testing.T) {
+	r, f := fixtureSource{release: s.release}.unpack(t)
+	r.program = s.trialOf.build(t)
+	r.configureForFixture(s.release, "1h")
+	r.start()
+	f.check(r)
+
+	// One sample is in a part, and one only in the WAL.
+	now := time.Now()
+	r.importText(r.nodes[0], fmt.Sprintf("on_trial{instance=\"1\"} 1 %d\n", now.Add(-time.Minute).UnixMilli()))
+	r.onAllNodes("flush")
+	r.importText(r.nodes[0], fmt.Sprintf("on_trial{instance=\"1\"} 2 %d\n", now.UnixMilli()))
+	r.allReturn(map[string]int{"sum_over_time(on_trial[1h])": 3})
+	path := fmt.Sprintf("/api/v1/query?time=%d&query=on_trial[1h]", now.Unix()+1)
+	f.Answers[path] = dataOf(t, r.nodes[0].web, path)
+	r.backUp(r.ownBackup())
+
+	require.Equal(t, s.release.version(), nodesStatus(t, r.nodes[0]).Upgrade.Version)
+	r.killAll()
+	f.save(t, r.dir)
+	s.name().pack(t, r.dir, fixtureFile, "backup", "n1", "n2", "n3")
 }

@@ -3,8 +3,8 @@
 package e2e
 
 import (
+	"encoding/json"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -32,26 +32,50 @@ func requireNotSending(t *testing.T, addr string) {
 	})
 }
 
+// unpackStandalone01 extracts the data directory of a standalone node of 0.1.0, as n1.
+func unpackStandalone01(t *testing.T, dir string) fixture {
+	release("0.1").unpack(t, dir)
+	require.NoError(t, os.Rename(filepath.Join(dir, "data"), filepath.Join(dir, "n1")))
+	f := readAnswers(t, filepath.Join(dir, "answers", "*"))
+	require.Len(t, f.Answers, 4)
+	return f
+}
+
+// unpackCluster02 extracts the data directories of four nodes of 0.2.0.
+func unpackCluster02(t *testing.T, dir string) fixture {
+	release02.unpack(t, dir)
+	return readAnswers(t, filepath.Join(dir, "answer"))
+}
+
+// readAnswers reads files that have a path in their first line, and then the response.
+func readAnswers(t *testing.T, pattern string) fixture {
+	names, err := filepath.Glob(pattern)
+	require.NoError(t, err)
+	f := fixture{Answers: map[string]json.RawMessage{}}
+	for _, name := range names {
+		text, err := os.ReadFile(name)
+		require.NoError(t, err)
+		path, body, _ := strings.Cut(string(text), "\n")
+		var response struct{ Data json.RawMessage }
+		require.NoError(t, json.Unmarshal([]byte(body), &response))
+		f.Answers[path] = response.Data
+	}
+	return f
+}
+
 // TestReleasedData opens what a node of 0.1 left when it was killed: a part, a checkpoint and a log with floats, histograms, stale
 // markers, exemplars and metadata. Each answer is that of 0.1, also after a second kill.
 func TestReleasedData(t *testing.T) {
 	testenv.Long(t)
 	beside(t)
 	dir := t.TempDir()
-	out, err := exec.Command("tar", "-xzf", "testdata/released-0.1.tar.gz", "-C", dir).CombinedOutput()
-	require.NoError(t, err, "%s", out)
-	answers, err := filepath.Glob(filepath.Join(dir, "answers", "*"))
-	require.NoError(t, err)
-	require.Len(t, answers, 4)
+	f := unpackStandalone01(t, dir)
 	for range 2 {
 		addr := loopback.Address()
-		node := barograph(t, filepath.Join(dir, "data"), addr, "--storage.retention=100y", withRemoteWrite(t))
+		node := barograph(t, filepath.Join(dir, "n1"), addr, "--storage.retention=100y", withRemoteWrite(t))
 		requireNotSending(t, addr)
-		for _, name := range answers {
-			text, err := os.ReadFile(name)
-			require.NoError(t, err)
-			path, want, _ := strings.Cut(string(text), "\n")
-			require.JSONEq(t, want, ask(t, addr, path), filepath.Base(name))
+		for path, want := range f.Answers {
+			require.JSONEq(t, string(want), string(dataOf(t, addr, path)), path)
 		}
 		node.kill()
 	}
@@ -63,10 +87,7 @@ func TestReleasedCluster(t *testing.T) {
 	testenv.Long(t)
 	beside(t)
 	r := planRegion(t, 4, "--storage.retention=100y", withRemoteWrite(t))
-	release02.unpack(t, r.dir)
-	text, err := os.ReadFile(filepath.Join(r.dir, "answer"))
-	require.NoError(t, err)
-	path, want, _ := strings.Cut(string(text), "\n")
+	f := unpackCluster02(t, r.dir)
 	r.start()
 	eventually(t, 2*time.Minute, "the hints are delivered", r.complete)
 	for _, n := range r.nodes {
@@ -74,7 +95,7 @@ func TestReleasedCluster(t *testing.T) {
 			r.importText(n, seriesLines(`later{i="%d"} 1`))
 			return r.forwards(n)
 		})
-		require.JSONEq(t, want, ask(t, n.web, path), n.name)
 		requireNotSending(t, n.web)
 	}
+	f.check(r)
 }
