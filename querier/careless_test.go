@@ -65,7 +65,7 @@ func TestPeerFailsEvenIfNothingReportsItsTimeout(t *testing.T) {
 		expr, err := peer.ParseExpr(t.Context(), "sum(m)")
 		require.NoError(t, err)
 		req := leaf.Request{Params: eval.Params{Grid: eval.Grid{Step: 1, Steps: 1}, Lookback: time.Minute.Milliseconds()}}
-		require.NoError(t, eval.RewriteNested(&expr, eval.Mode{}, func(x *eval.Expr, at parser.Expr, _ eval.Nesting) (parser.Expr, error) {
+		require.NoError(t, eval.Rewrite(&expr, eval.Mode{}, func(x *eval.Expr, at parser.Expr, _ eval.Nesting) (parser.Expr, error) {
 			req.Expr = x
 			req.Encoded, _ = x.Request(req.Params)
 			return at, nil

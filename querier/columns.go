@@ -69,7 +69,7 @@ func (v *vectorizer) rewrite(ctx context.Context) error {
 	})
 }
 
-// each calls replace for each part of the query that can be evaluated over columns, as eval.RewriteNested does: the largest
+// each calls replace for each part of the query that can be evaluated over columns, as eval.Rewrite does: the largest
 // part first, and its inner parts only if it was not replaced.
 func (v *vectorizer) each(replace func(x *eval.Expr, at parser.Expr, p eval.Params, nesting eval.Nesting) (parser.Expr, error)) error {
 	if v == nil {
@@ -92,7 +92,7 @@ func (v *vectorizer) each(replace func(x *eval.Expr, at parser.Expr, p eval.Para
 		Grid: grid, Lookback: stmt.LookbackDelta.Milliseconds(), Workers: e.cores(), Helpers: e.helpers,
 		MaxSamples: e.opts.MaxSamples, SkipConsumed: e.opts.skipConsumed, Trimmed: true,
 	}
-	return eval.RewriteNested(&stmt.Expr, v.mode, func(x *eval.Expr, at parser.Expr, nesting eval.Nesting) (parser.Expr, error) {
+	return eval.Rewrite(&stmt.Expr, v.mode, func(x *eval.Expr, at parser.Expr, nesting eval.Nesting) (parser.Expr, error) {
 		p := nesting.Params(params)
 		if p.Grid.Steps == 0 { // promql evaluates nothing in a subquery without steps.
 			return nil, nil

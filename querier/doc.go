@@ -93,7 +93,7 @@
 //
 // # Files
 //
-//	The engine      engine, options, errors, metrics, deprecated; apart (an engine with its own queues)
+//	The engine      engine, options, errors, metrics; apart (an engine with its own queues)
 //	A query         query, execution, finished, limited, cost, interruptible, sortbylabel; lists (parsing); active (the file that survives a crash)
 //	Its text        scan, nesting, regex, tree
 //	Queues          gate, gates, lane, queue, flights

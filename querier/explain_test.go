@@ -16,6 +16,7 @@ import (
 	"github.com/barograph-db/barograph/querier/explain"
 	"github.com/barograph-db/barograph/querier/leaf"
 	"github.com/barograph-db/barograph/querier/queriertest"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 	"github.com/barograph-db/barograph/storage/storagetest/golden"
@@ -138,7 +139,7 @@ func TestGoldenExplanations(t *testing.T) {
 						}
 						e = c.Engines[0]
 					}
-					ctx, _ := querier.AllowPartial(context.Background())
+					ctx := coverage.Begin(context.Background(), coverage.PartialQuery)
 					fmt.Fprintf(&b, "%s\n", explained(ctx, t, e, expr, nil))
 				})
 			}

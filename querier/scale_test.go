@@ -20,6 +20,7 @@ import (
 	"github.com/barograph-db/barograph/querier/plan"
 	"github.com/barograph-db/barograph/querier/queriertest"
 	"github.com/barograph-db/barograph/storage/changes"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 	"github.com/barograph-db/barograph/storage/storagetest/golden"
@@ -281,11 +282,11 @@ func TestDelegatedMerge(t *testing.T) {
 			c.Kill(second)
 			_, err := c.samples(context.Background(), 0)
 			require.Equal(t, querier.Unavailable, querier.KindOf(err), err)
-			ctx, missing := querier.AllowPartial(context.Background())
+			ctx := coverage.Begin(context.Background(), coverage.PartialQuery)
 			got, err := c.samples(ctx, 0)
 			require.NoError(t, err)
 			require.Less(t, got, 42.0)
-			require.NotEmpty(t, missing())
+			require.NotEmpty(t, coverage.Of(ctx).Annotations())
 		})
 	}
 	run("a slow replica is needed", true, querier.Options{}, func(t *testing.T, c *sharded) {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/querier/queriertest"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/scope"
 	"github.com/barograph-db/barograph/storage/series"
@@ -247,10 +248,10 @@ func TestScopedUsersSeeNoNodes(t *testing.T) {
 		require.Equal(t, querier.Unavailable, querier.KindOf(err))
 		require.ErrorContains(t, reported[len(reported)-1], "node b", "the query log has the details")
 	}
-	partial, missing := querier.AllowPartial(ctx)
+	partial := coverage.Begin(ctx, coverage.PartialQuery)
 	_, err = count(partial, t, e, "sum(up)")
 	require.NoError(t, err)
-	require.Equal(t, "[the answer is not complete: some of the nodes that have the series are unavailable]", fmt.Sprint(missing()))
+	require.Equal(t, "[the answer is not complete: some of the nodes that have the series are unavailable]", fmt.Sprint(coverage.Of(partial).Annotations()))
 	require.Len(t, reported, 4)
 
 	strict, asked := threeNodes(t, 1, querier.Options{MaxSeries: 1}), threeNodes(t, 1, querier.Options{})

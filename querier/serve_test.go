@@ -18,6 +18,7 @@ import (
 	"github.com/barograph-db/barograph/querier/leaf/wire"
 	"github.com/barograph-db/barograph/querier/queriertest"
 	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -66,13 +67,13 @@ func TestMissingShards(t *testing.T) {
 		require.ErrorContains(t, err, "node b: connection refused")
 		require.Equal(t, querier.Unavailable, querier.KindOf(err))
 
-		ctx, missing := querier.AllowPartial(context.Background())
+		ctx := coverage.Begin(context.Background(), coverage.PartialQuery)
 		n, err := count(ctx, t, e, "count(up)")
 		require.NoError(t, err)
 		require.Positive(t, n)
 		require.Less(t, n, 100.0)
-		require.Len(t, missing(), 1)
-		require.ErrorContains(t, missing()[0], "the answer is not complete: missing shards 1,4,7,10,13 of 16")
+		require.Len(t, coverage.Of(ctx).Annotations(), 1)
+		require.ErrorContains(t, coverage.Of(ctx).Annotations()[0], "the answer is not complete: missing shards 1,4,7,10,13 of 16")
 
 		q, err := e.Queryable().Querier(0, math.MaxInt64)
 		require.NoError(t, err)

@@ -78,7 +78,7 @@ func (s *splitDifferential) split() {
 	root, err = promql.PreprocessExpr(root, time.UnixMilli(start), end, time.Duration(step)*time.Millisecond)
 	require.NoError(s.t, err)
 	where := fmt.Sprintf("seed %d: %s from %d to %d step %d", s.seed, text, start, end.UnixMilli(), step)
-	err = eval.RewriteNested(&root, eval.Mode{}, func(x *eval.Expr, _ parser.Expr, nesting eval.Nesting) (parser.Expr, error) {
+	err = eval.Rewrite(&root, eval.Mode{}, func(x *eval.Expr, _ parser.Expr, nesting eval.Nesting) (parser.Expr, error) {
 		if own := nesting.Params(eval.Params{Grid: g}).Grid; own.Steps > 0 && x.Divisible() {
 			s.compareParts(x, own, where)
 		}

@@ -1,6 +1,7 @@
 package querier_test
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"testing"
@@ -10,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/querier"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -46,17 +48,17 @@ func TestWarningsOfUnfilledTimes(t *testing.T) {
 			// The repeats may come from the cache. A user with a scope gets the same warning.
 			expect := func(want string) {
 				for _, ctx := range []context.Context{t.Context(), t.Context(), t.Context(), within(t, `{team!="other"}`)} {
-					ctx, warnings := querier.WatchLosses(ctx)
+					ctx = coverage.Begin(ctx, cmp.Or(coverage.PolicyOf(ctx), coverage.Query))
 					result, err := engine.Range(ctx, tc.expr, window, querier.QueryOptions{})
 					require.NoError(t, err)
 					result.Close()
 
 					if want == "" {
-						require.Empty(t, warnings())
+						require.Empty(t, coverage.Of(ctx).Annotations())
 						continue
 					}
-					require.Len(t, warnings(), 1)
-					require.EqualError(t, warnings()[0], "the answer may be incomplete: this site "+want)
+					require.Len(t, coverage.Of(ctx).Annotations(), 1)
+					require.EqualError(t, coverage.Of(ctx).Annotations()[0], "the answer may be incomplete: this site "+want)
 				}
 			}
 

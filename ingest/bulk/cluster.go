@@ -56,11 +56,6 @@ type Cluster struct {
 // NewCluster registers the methods for other nodes.
 func NewCluster(opts ClusterOptions) *Cluster {
 	c := &Cluster{opts: opts, peers: opts.Peers, member: opts.Member, metrics: newClusterMetrics(opts.Registerer), storing: make(slots, maxStores)}
-	if opts.Backfill == nil {
-		c.opts.Backfill = func(ctx context.Context, all []chunk.Series, _ func(series.Fingerprint, int64)) error {
-			return opts.Store(ctx, all)
-		}
-	}
 	if c.member == nil {
 		joined := make(chan struct{})
 		close(joined)

@@ -1,8 +1,8 @@
 // Package bulk imports data that is already encoded: chunks and windows from Prometheus blocks, snapshots and backups. It has
 // the client, the HTTP endpoint and the cluster half. The data bypasses the WAL and the head.
 //
-//	Sender ── POST, one bundle ──> Handler ── validate ──> Cluster ──┬── this node: Store
-//	                                                                 ├── bulk.store ──> other replicas: Store
+//	Sender ── POST, one bundle ──> Handler ── validate ──> Cluster ──┬── this node: Backfill
+//	                                                                 ├── bulk.store ──> other replicas: Backfill
 //	                                                                 └── bulk.loss  ──> outboxes, if a replica has failed
 //
 // A replica stores only the samples that it lacks, so any request may be repeated.

@@ -277,7 +277,7 @@ func FuzzCorruptChunks(f *testing.F) {
 		require.NoError(t, err)
 		defer db.Close()
 		n := newWorld(t, 1, 0, limit.Options{}).nodes[0]
-		n.handler.cluster.opts.Store = func(ctx context.Context, all []chunk.Series) error {
+		n.handler.cluster.opts.Backfill = func(ctx context.Context, all []chunk.Series, _ func(series.Fingerprint, int64)) error {
 			_, err := db.Backfill(ctx, all)
 			return err
 		}

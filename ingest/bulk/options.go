@@ -15,7 +15,7 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// ClusterOptions are the options of a Cluster. All but Member, Store and Registerer are required.
+// ClusterOptions are the options of a Cluster. All but Member, WaitForMerges and Registerer are required.
 type ClusterOptions struct {
 	Peers peers.Peers
 	// Member is nil on a standalone node.
@@ -23,10 +23,6 @@ type ClusterOptions struct {
 	// Backfill durably stores the samples of sorted series that this node lacks. It does not modify them. It calls displaced with
 	// the number of samples that it leaves out because they overlap a downsampled window.
 	Backfill func(ctx context.Context, all []chunk.Series, displaced func(series.Fingerprint, int64)) error
-	// Store is used if Backfill is nil.
-	//
-	// Deprecated: Use Backfill.
-	Store func(context.Context, []chunk.Series) error
 	// WaitForMerges returns when the storage has caught up enough to take more parts. It may be nil.
 	WaitForMerges func(context.Context) error
 	// Limits accounts for the memory of the bundles that other nodes send.

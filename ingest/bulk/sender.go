@@ -211,11 +211,6 @@ func (s *Sender) retrying(_ int, _ time.Duration, err error) {
 	}
 }
 
-// Temporary reports whether a request that has failed with err may succeed when it is repeated.
-//
-// Deprecated: Use httpretry.Temporary.
-func Temporary(err error) bool { return httpretry.Temporary(err) }
-
 // reject counts chunks that are not sent.
 func (s *Sender) reject(why ingest.Reason, chunks []chunk.Chunk, first string) {
 	var r Result

@@ -2,7 +2,6 @@ package exposition
 
 import (
 	"bytes"
-	"math"
 	"math/bits"
 	"sync"
 
@@ -119,56 +118,3 @@ func mix(sum, piece uint64) uint64 {
 
 // sum returns a hash of the key, which is itself a hash with secret seeds.
 func (k protoKey) sum() uint64 { return mix(k.key.Hi, k.key.Lo) + uint64(k.samples) }
-
-// Pattern reads the values of a text if nothing else differs from an earlier one. It never changes.
-//
-// Deprecated: Use a Scanner, which also finds the right one among many patterns.
-type Pattern struct {
-	scanner  Scanner
-	protobuf bool
-	sum      uint64
-}
-
-// Pattern returns the pattern of the last text. It returns nil if samples have timestamps, are native histograms or
-// were dropped, and if only Prometheus' parsers can read the text.
-//
-// Deprecated: Use a Scanner.
-func (r *Reader) Pattern() *Pattern {
-	t := &r.text
-	if t.format != promText && t.format != protoFormat || t.twice || r.gone || len(t.lines) != len(r.series) {
-		return nil
-	}
-	for i := range t.lines {
-		if t.lines[i].flags != 0 {
-			return nil
-		}
-	}
-
-	p := &Pattern{scanner: Scanner{Hasher: r.hasher, Parser: r.rules.Parser, MaxValues: math.MaxInt32}, protobuf: t.format == protoFormat}
-	if p.protobuf {
-		for _, k := range t.keys {
-			p.sum = mix(p.sum, k.sum())
-		}
-		return p
-	}
-	from := uint32(0)
-	for i := range t.lines {
-		p.sum = p.scanner.mixPiece(p.sum, t.bytes[from:t.lines[i].end])
-		from = t.lines[i].end
-	}
-	p.sum = p.scanner.mixPiece(p.sum, t.bytes[from:])
-	return p
-}
-
-// Bytes returns the memory that the pattern takes besides its fields, which is none.
-func (p *Pattern) Bytes() int { return 0 }
-
-// Read appends the values of a text to dst. ok is false if more than the values differs.
-func (p *Pattern) Read(body []byte, dst []float64) (values []float64, ok bool) {
-	scan := p.scanner.ScanText
-	if p.protobuf {
-		scan = p.scanner.ScanProtobuf
-	}
-	sum, values, ok := scan(body, dst)
-	return values, ok && sum == p.sum
-}

@@ -16,7 +16,7 @@ import (
 	"github.com/barograph-db/barograph/ingest"
 )
 
-// A pattern accepts a text only if the reader finds the same series in it, and then the values are the same, too.
+// Two texts have the same pattern only if the reader finds the same series in them, and then the values are the same, too.
 func TestPatterns(t *testing.T) {
 	for _, contentType := range []string{text0, proto1} {
 		taken, refused, missed := 0, 0, 0
@@ -27,8 +27,10 @@ func TestPatterns(t *testing.T) {
 			for range 4 {
 				s.families, s.all = append(s.families, s.family()), append(s.all, s.protoFamily())
 			}
+			scanner := Scanner{Hasher: r.hasher, Parser: r.rules.Parser, MaxValues: math.MaxInt32}
+			scan := map[string]func([]byte, []float64) (uint64, []float64, bool){text0: scanner.ScanText, proto1: scanner.ScanProtobuf}[contentType]
+			var previous *uint64 // the pattern of the last text, if the reader has found only plain floats in it
 			for i := range 80 {
-				pattern := r.Pattern()
 				s.changeProto()
 				if s.chance(4) {
 					s.change()
@@ -37,23 +39,24 @@ func TestPatterns(t *testing.T) {
 				if contentType == proto1 {
 					body = s.body(t)
 				}
-				var values []float64
-				ok := false
-				if pattern != nil {
-					values, ok = pattern.Read(body, []float64{-5})
-				}
+				pattern, values, scanned := scan(body, []float64{-5})
 				samples, err := r.Read(body, contentType)
 				switch same := err == nil && samples.Same && len(samples.Metadata) == 0 && len(body) > 0; {
-				case ok:
+				case scanned && previous != nil && pattern == *previous && len(body) > 0:
 					taken++
 					require.True(t, same, "seed %d, text %d\n%s", seed, i, body)
 					require.Equal(t, fmt.Sprint(append([]float64{-5}, samples.Values...)), fmt.Sprint(values))
 					require.Empty(t, samples.Times)
 					require.Empty(t, samples.Histograms)
-				case same && pattern != nil:
+				case same && previous != nil:
 					missed++ // Comments may have changed.
 				default:
 					refused++
+				}
+
+				previous = nil
+				if scanned && err == nil && len(samples.Values) == len(values)-1 && len(samples.Times)+len(samples.Histograms) == 0 {
+					previous = &pattern
 				}
 			}
 		}

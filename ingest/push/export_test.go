@@ -3,6 +3,7 @@ package push
 import (
 	"context"
 
+	"github.com/barograph-db/barograph/ingest/push/internal/expose"
 	"github.com/barograph-db/barograph/ingest/push/internal/group"
 )
 
@@ -34,4 +35,19 @@ func (g *Gateway) PackedGroups() (n int) {
 		}
 	}
 	return n
+}
+
+// WithOtherNodes returns the options of a node whose peers have these texts.
+func (o Options) WithOtherNodes(texts ...string) Options {
+	o.otherParts = func(ctx context.Context, _ bool) (parts []*expose.Spool, _ error) {
+		for _, text := range texts {
+			part := expose.NewSpool(taker(ctx))
+			if _, err := part.Write([]byte(text)); err != nil {
+				return nil, err
+			}
+			parts = append(parts, part)
+		}
+		return parts, nil
+	}
+	return o
 }

@@ -29,12 +29,7 @@ import (
 // merge returns what a node without groups shows to a scraper, if other nodes have these texts.
 func merge(t *testing.T, texts ...string) (merged string) {
 	inWorld(t, Settings{}, func(w *world) {
-		w.options.Others = func(context.Context, bool) (parts [][]byte, _ error) {
-			for _, text := range texts {
-				parts = append(parts, []byte(text))
-			}
-			return parts, nil
-		}
+		w.options = w.options.WithOtherNodes(texts...)
 		w.restart()
 		merged = w.scrape(nil)
 	})

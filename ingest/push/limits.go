@@ -29,9 +29,6 @@ func (g *Gateway) checkRoom(e *entry, p *group.Push) error {
 // maxBytes returns the limit on the size of all lists.
 func (g *Gateway) maxBytes() int {
 	limit := g.settings.Load().MaxBytes
-	if g.opts.MaxBytes > 0 {
-		limit = min(limit, g.opts.MaxBytes)
-	}
 	if g.opts.clusterMaxBytes != nil {
 		limit = min(limit, g.opts.clusterMaxBytes())
 	}

@@ -49,20 +49,12 @@ type Options struct {
 	// Paused reports whether stored values are being corrected, during which no group is repeated or ended. Groups and lists
 	// are reloaded when the revision has changed. It may be nil.
 	Paused func() (paused bool, revision uint64)
-	// Others returns what Part does on the other nodes. Nil: there are none.
-	//
-	// Deprecated: It needs the memory for all their texts. Use Cluster.Configure.
-	Others func(ctx context.Context, api bool) ([][]byte, error)
-	// otherParts is Others, with compressed results.
+	// otherParts returns what Part does on the other nodes, compressed. By default there are none.
 	otherParts func(ctx context.Context, api bool) ([]*expose.Spool, error)
 	// RegexLimits apply to the scopes of groups, which may come from a catalog.
 	RegexLimits series.RegexLimits
 	// Account opens the account for a response that lists groups, or for the scopes of an import. By default there is no limit.
 	Account func(context.Context) Account
-	// MaxBytes bounds what lists take beside Settings.MaxBytes; 0 is none.
-	//
-	// Deprecated: Cluster.Configure sets the limit of a cluster. Use Settings.MaxBytes for any other.
-	MaxBytes int
 	// clusterMaxBytes returns the limit of Raft on the lists, which rises with an upgrade. It is nil on a standalone node.
 	clusterMaxBytes func() int
 	// catchUp waits until Lists has what other nodes have saved so far. It is nil on a standalone node.
@@ -78,21 +70,8 @@ func (o *Options) ensureDefaults() {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
-	if o.otherParts != nil {
-		return
-	}
-	others := o.Others
-	o.otherParts = func(ctx context.Context, api bool) (parts []*expose.Spool, err error) {
-		if others == nil {
-			return nil, nil
-		}
-		texts, err := others(ctx, api)
-		for _, text := range texts {
-			part := expose.NewSpool(taker(ctx))
-			_, writeErr := part.Write(text)
-			parts, err = append(parts, part), errors.Join(err, writeErr)
-		}
-		return parts, err
+	if o.otherParts == nil {
+		o.otherParts = func(context.Context, bool) ([]*expose.Spool, error) { return nil, nil }
 	}
 }
 

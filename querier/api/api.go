@@ -148,11 +148,6 @@ func (a *API) handle(e endpoint, r request) (response, error) {
 // withPolicy calls the handler as a read under a policy, and adds the coverage to its response.
 func (a *API) withPolicy(e endpoint, r request, policy coverage.Policy) (response, error) {
 	ans, covered, err := coverage.Read(r.Context(), policy, func(ctx context.Context) (response, error) {
-		if e.flags&reads != 0 {
-			if err := a.reportCaveat(ctx); err != nil {
-				return response{}, err
-			}
-		}
 		r.Request = r.WithContext(ctx)
 		return a.inTurn(e, r)
 	})

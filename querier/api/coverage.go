@@ -5,7 +5,6 @@ import (
 	"net/http"
 
 	"github.com/barograph-db/barograph/storage/coverage"
-	"github.com/barograph-db/barograph/storage/series"
 )
 
 // queryPolicy returns the policy for a value of partial_response.
@@ -14,15 +13,6 @@ func queryPolicy(partial bool) coverage.Policy {
 		return coverage.PartialQuery
 	}
 	return coverage.Query
-}
-
-// reportCaveat reports Options.Caveat to the read of a context.
-func (a *API) reportCaveat(ctx context.Context) error {
-	caveat := a.opts.Caveat()
-	if caveat == nil {
-		return nil
-	}
-	return coverage.Report(ctx, coverage.Missing{Cause: coverage.Isolated, Span: series.Always(), Warning: caveat.Error()})
 }
 
 // covered runs a handler as a read under a policy, for responses that have no place for their coverage but the header.

@@ -57,9 +57,6 @@ func (a *API) exportTo(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if err := a.reportCaveat(ctx); err != nil {
-		return fail(unavailable, err)
-	}
 
 	header := w.Header()
 	header.Set("Content-Type", "application/octet-stream")

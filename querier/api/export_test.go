@@ -19,6 +19,7 @@ import (
 	"github.com/barograph-db/barograph/querier/queriertest"
 	"github.com/barograph-db/barograph/storage/bundle"
 	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -70,7 +71,7 @@ func TestExportSelects(t *testing.T) {
 }
 
 func TestExportOfIsolatedNode(t *testing.T) {
-	s := serve(t, fixture(t), func(o *api.Options) { o.Caveat = func() error { return errors.New("isolated") } })
+	s := serveLacking(t, coverage.Missing{Cause: coverage.Isolated, Span: series.Always()})
 	require.Equal(t, http.StatusServiceUnavailable, export(s.Config.Handler, "").Code)
 }
 

@@ -76,11 +76,6 @@ type Options struct {
 	// Ready says whether queries can be answered yet; nil means always.
 	Ready func() bool
 
-	// Caveat returns a warning for everything that is read at the moment, or nil.
-	//
-	// Deprecated: Use querier.Options.Missing, which reaches all readers.
-	Caveat func() error
-
 	// LookbackDelta is how far back federation looks for the last sample of a series; default 5 min. It should be the
 	// same as the engine's.
 	LookbackDelta time.Duration
@@ -151,9 +146,6 @@ func (o *Options) EnsureDefaults() {
 	}
 	if o.OnRead == nil {
 		o.OnRead = func(context.Context, []selectors.Read) {}
-	}
-	if o.Caveat == nil {
-		o.Caveat = func() error { return nil }
 	}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)

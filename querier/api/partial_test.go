@@ -2,7 +2,6 @@ package api_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -67,16 +66,5 @@ func TestPartialResponse(t *testing.T) {
 		status, body = ask(target + "&partial_response=maybe")
 		require.Equal(t, http.StatusBadRequest, status, body)
 		require.Contains(t, body, `invalid parameter \"partial_response\"`)
-	}
-}
-
-func TestCaveat(t *testing.T) {
-	var caveat error
-	s := serve(t, &memory{}, func(o *api.Options) { o.Caveat = func() error { return caveat } })
-	for _, target := range []string{"/api/v1/query?time=10&query=up", "/api/v1/series?match[]=up", "/api/v1/labels"} {
-		caveat = nil
-		require.NotContains(t, s.get(t, target).body, "warnings")
-		caveat = errors.New("it may lack something")
-		require.Contains(t, s.get(t, target).body, `"warnings":["it may lack something"]`)
 	}
 }

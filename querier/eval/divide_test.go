@@ -48,7 +48,7 @@ func TestDivisible(t *testing.T) {
 		expr, err = promql.PreprocessExpr(expr, time.UnixMilli(0), time.UnixMilli(60_000), 15*time.Second)
 		require.NoError(t, err)
 		var first *Expr
-		require.NoError(t, RewriteNested(&expr, Mode{SubqueryStep: time.Minute}, func(x *Expr, at parser.Expr, _ Nesting) (parser.Expr, error) {
+		require.NoError(t, Rewrite(&expr, Mode{SubqueryStep: time.Minute}, func(x *Expr, at parser.Expr, _ Nesting) (parser.Expr, error) {
 			first = x
 			return at, nil
 		}))

@@ -22,7 +22,7 @@ func aggregationOf(t testing.TB, text string, mode Mode) *Expr {
 	expr, err = promql.PreprocessExpr(expr, time.UnixMilli(0), time.UnixMilli(60_000), 15*time.Second)
 	require.NoError(t, err)
 	var found *Expr
-	require.NoError(t, RewriteNested(&expr, mode, func(x *Expr, at parser.Expr, _ Nesting) (parser.Expr, error) {
+	require.NoError(t, Rewrite(&expr, mode, func(x *Expr, at parser.Expr, _ Nesting) (parser.Expr, error) {
 		if !x.Divisible() {
 			return nil, nil
 		}

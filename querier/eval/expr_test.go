@@ -18,7 +18,7 @@ func parts(t *testing.T, text string, mode Mode) []string {
 	expr, err = promql.PreprocessExpr(expr, time.UnixMilli(0), time.UnixMilli(60_000), 15*time.Second)
 	require.NoError(t, err)
 	var found []string
-	err = RewriteNested(&expr, mode, func(_ *Expr, at parser.Expr, _ Nesting) (parser.Expr, error) {
+	err = Rewrite(&expr, mode, func(_ *Expr, at parser.Expr, _ Nesting) (parser.Expr, error) {
 		found = append(found, at.String())
 		return at, nil
 	})

@@ -19,10 +19,6 @@ func (n Nesting) within(level *subquery) Nesting {
 // once reports whether the part is evaluated only at the first step, for all steps.
 func (n Nesting) once() bool { return len(n.levels) > 0 && n.levels[len(n.levels)-1] == nil }
 
-func (n Nesting) inSubquery() bool {
-	return slices.ContainsFunc(n.levels, func(level *subquery) bool { return level != nil })
-}
-
 // Params returns the parameters for the part, given those of the query. Its grid may have no steps.
 func (n Nesting) Params(p Params) Params {
 	for _, level := range n.levels {

@@ -6,14 +6,14 @@ import (
 	"github.com/prometheus/prometheus/promql/parser"
 )
 
-// ReplaceNested returns a replacement for the node at, which x evaluates, or nil to leave it. The replacement is an instant vector,
+// Replace returns a replacement for the node at, which x evaluates, or nil to leave it. The replacement is an instant vector,
 // even if the node is a scalar.
-type ReplaceNested func(x *Expr, at parser.Expr, nesting Nesting) (parser.Expr, error)
+type Replace func(x *Expr, at parser.Expr, nesting Nesting) (parser.Expr, error)
 
-// RewriteNested calls replace with the largest parts of the expression that can be evaluated here, and puts the results in
+// Rewrite calls replace with the largest parts of the expression that can be evaluated here, and puts the results in
 // their place. If replace leaves a part, it is called with the operands of that part. promql must have preprocessed the
 // expression.
-func RewriteNested(root *parser.Expr, mode Mode, replace ReplaceNested) error {
+func Rewrite(root *parser.Expr, mode Mode, replace Replace) error {
 	if !allowed(*root, mode) {
 		return nil
 	}
@@ -29,23 +29,6 @@ func RewriteNested(root *parser.Expr, mode Mode, replace ReplaceNested) error {
 	return r.visit(root)
 }
 
-// Replace is the argument of Rewrite. once says that the node is evaluated only at the first step, for all steps.
-//
-// Deprecated: Use ReplaceNested.
-type Replace func(x *Expr, at parser.Expr, once bool) (parser.Expr, error)
-
-// Rewrite is RewriteNested without the parts inside of subqueries.
-//
-// Deprecated: Use RewriteNested.
-func Rewrite(root *parser.Expr, mode Mode, replace Replace) error {
-	return RewriteNested(root, mode, func(x *Expr, at parser.Expr, nesting Nesting) (parser.Expr, error) {
-		if nesting.inSubquery() {
-			return nil, nil
-		}
-		return replace(x, at, nesting.once())
-	})
-}
-
 func withinParentheses(e *parser.Expr) *parser.Expr {
 	if paren, ok := (*e).(*parser.ParenExpr); ok {
 		return withinParentheses(&paren.Expr)
@@ -56,7 +39,7 @@ func withinParentheses(e *parser.Expr) *parser.Expr {
 type rewriter struct {
 	mode    Mode
 	nesting Nesting
-	replace ReplaceNested
+	replace Replace
 }
 
 // visit finds the largest parts of an expression.

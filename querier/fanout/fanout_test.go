@@ -23,6 +23,7 @@ import (
 	"github.com/barograph-db/barograph/querier/plan"
 	"github.com/barograph-db/barograph/querier/queriertest"
 	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
@@ -378,11 +379,11 @@ func (c *cluster) requireMissing(t testing.TB, i int, cause error) {
 	require.ErrorContains(t, err, "missing shards "+shards)
 	require.ErrorContains(t, err, where)
 
-	ctx, lacks := fanout.Allow(context.Background())
+	ctx := coverage.Begin(context.Background(), coverage.PartialQuery)
 	got, err := c.collect(ctx, t, sel)
 	require.NoError(t, err)
-	require.Len(t, lacks.Warnings(), 1)
-	require.ErrorContains(t, lacks.Warnings()[0], "the answer is not complete: missing shards "+shards)
+	require.Len(t, coverage.Of(ctx).Annotations(), 1)
+	require.ErrorContains(t, coverage.Of(ctx).Annotations()[0], "the answer is not complete: missing shards "+shards)
 	for _, s := range got {
 		require.NotEqual(t, i, int(series.Labels(s.series).Fingerprint().Shard(4))%3)
 	}
@@ -407,10 +408,10 @@ func TestPlanLacksShards(t *testing.T) {
 	_, err := c.LabelNames(context.Background(), p, series.Selector{})
 	require.EqualError(t, err, "missing shards 1,4,7,10,13 of 16 from 1970-01-01T00:00:00Z to 1970-01-01T00:00:00.005Z: no replica can be reached")
 	require.Zero(t, c.nodes[0].asked.Load(), "no node is queried in vain")
-	ctx, lacks := fanout.Allow(context.Background())
+	ctx := coverage.Begin(context.Background(), coverage.PartialQuery)
 	_, err = c.LabelNames(ctx, p, series.Selector{})
 	require.NoError(t, err)
-	require.Len(t, lacks.Warnings(), 1)
+	require.Len(t, coverage.Of(ctx).Annotations(), 1)
 }
 
 // TestSlowNode uses other replicas if a node is silent for a while.
@@ -502,10 +503,10 @@ func TestFinalErrors(t *testing.T) {
 		gap := placement.Gap{Node: id(0), Span: series.Span{Mint: 0, Maxt: math.MaxInt64}}
 		limit := &leaf.Failure{Kind: 2, Text: "too many bytes"}
 		c.nodes[1].err = limit
-		ctx, lacks := fanout.Allow(context.Background())
+		ctx := coverage.Begin(context.Background(), coverage.PartialQuery)
 		_, err := c.Select(ctx, c.plan(gap), series.Selector{Matchers: all, Maxt: 5})
 		require.ErrorIs(t, err, limit)
-		require.Empty(t, lacks.Warnings())
+		require.Empty(t, coverage.Of(ctx).Annotations())
 		require.Zero(t, c.nodes[0].asked.Load())
 		limit.Elsewhere = true
 		c.requireWhole(t, c.plan(gap))

@@ -17,6 +17,7 @@ import (
 	"github.com/barograph-db/barograph/querier/leaf"
 	"github.com/barograph-db/barograph/querier/plan"
 	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
@@ -33,7 +34,7 @@ func (c *cluster) partials(ctx context.Context, t testing.TB, p plan.Plan) ([]*l
 	root, err := parser.NewParser(parser.Options{}).ParseExpr("count(m)")
 	require.NoError(t, err)
 	var x *eval.Expr
-	require.NoError(t, eval.RewriteNested(&root, eval.Mode{}, func(found *eval.Expr, _ parser.Expr, _ eval.Nesting) (parser.Expr, error) {
+	require.NoError(t, eval.Rewrite(&root, eval.Mode{}, func(found *eval.Expr, _ parser.Expr, _ eval.Nesting) (parser.Expr, error) {
 		x = found
 		return nil, nil
 	}))
@@ -76,11 +77,11 @@ func TestPartials(t *testing.T) {
 				_, err := c.partials(context.Background(), t, c.plan())
 				var missing *fanout.MissingError
 				require.ErrorAs(t, err, &missing)
-				ctx, lacks := fanout.Allow(context.Background())
+				ctx := coverage.Begin(context.Background(), coverage.PartialQuery)
 				parts, err := c.partials(ctx, t, c.plan())
 				require.NoError(t, err)
 				require.Len(t, parts, 2)
-				require.Len(t, lacks.Warnings(), 1)
+				require.Len(t, coverage.Of(ctx).Annotations(), 1)
 			}
 		}
 	})

@@ -72,21 +72,10 @@ type Missing struct {
 	Cause      coverage.Cause
 	// Why has the details.
 	Why string
-	// Permanent is set unless the replicas are unreachable.
-	//
-	// Deprecated: Use Cause.
-	Permanent bool
-	// OnDownNode is set if a replica that can't be reached may still have the samples.
-	//
-	// Deprecated: Use Cause.
-	OnDownNode bool
 }
 
 func newMissing(shards *series.ShardSet, t timeRange, cause coverage.Cause, why string) Missing {
-	return Missing{
-		Shards: shards, Mint: t.mint, Maxt: t.maxt, Cause: cause, Why: why,
-		Permanent: cause != coverage.Unreachable, OnDownNode: cause == coverage.OnDownNode,
-	}
+	return Missing{Shards: shards, Mint: t.mint, Maxt: t.maxt, Cause: cause, Why: why}
 }
 
 // CoverageOf returns the coverage of a read without the missing shards and times.

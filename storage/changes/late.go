@@ -90,7 +90,7 @@ func (ms marks) with(m mark) marks {
 }
 
 // AddLate is like Add, but readers of other metrics are not told of the times before late.Before.
-func (l *Log) AddLate(late Late, spans ...Span) {
+func (l *Log) AddLate(late Late, spans ...series.Span) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.mu.count++
@@ -99,8 +99,8 @@ func (l *Log) AddLate(late Late, spans ...Span) {
 	}
 
 	for _, s := range spans {
-		l.mu.late.times.add([]Span{{Mint: s.Mint, Maxt: min(s.Maxt, late.Before)}}, l.mu.count)
-		l.mu.times.add([]Span{{Mint: max(s.Mint, late.Before), Maxt: s.Maxt}}, l.mu.count)
+		l.mu.late.times.add([]series.Span{{Mint: s.Mint, Maxt: min(s.Maxt, late.Before)}}, l.mu.count)
+		l.mu.times.add([]series.Span{{Mint: max(s.Mint, late.Before), Maxt: s.Maxt}}, l.mu.count)
 	}
 	for _, m := range late.Metrics {
 		slot := &l.mu.late.filter[m.Metric%filterSlots]
@@ -130,7 +130,7 @@ func (l *lateLog) after(count uint64, metrics []Metric) (changed []series.Span) 
 	}
 	for _, s := range l.times.after(count) {
 		if s.Maxt >= oldest {
-			changed = append(changed, Span{Mint: max(s.Mint, oldest), Maxt: s.Maxt})
+			changed = append(changed, series.Span{Mint: max(s.Mint, oldest), Maxt: s.Maxt})
 		}
 	}
 	return changed

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 // A metric that is always a little late is not invalidated for hours by another one.
@@ -12,7 +14,7 @@ func TestLateMetricsStayApart(t *testing.T) {
 	const now, hour = 100 * day, 3600 * second
 	const lagging, device, punctual Metric = 1, 2, 3
 	l := New()
-	add := func(m Metric, s Span) { l.AddLate(Late{Before: now, Metrics: []LateMetric{{m, s.Mint}}}, s) }
+	add := func(m Metric, s series.Span) { l.AddLate(Late{Before: now, Metrics: []LateMetric{{m, s.Mint}}}, s) }
 	add(lagging, span(now-6*hour, now-hour))
 	since, _ := l.Since(Stamp{})
 	for i := range int64(100) {
@@ -20,7 +22,7 @@ func TestLateMetricsStayApart(t *testing.T) {
 		add(device, span(now-6*hour, now-second))
 	}
 
-	for metric, want := range map[Metric][]Span{lagging: {span(now-200*second, now-1)}, device: {span(now-6*hour, now-1)}, punctual: nil} {
+	for metric, want := range map[Metric][]series.Span{lagging: {span(now-200*second, now-1)}, device: {span(now-6*hour, now-1)}, punctual: nil} {
 		_, changed := l.SinceFor(since, []Metric{metric})
 		require.Equal(t, want, changed)
 	}
@@ -30,7 +32,7 @@ func TestNoLateChangeIsForgotten(t *testing.T) {
 	type change struct {
 		before Stamp
 		metric Metric
-		span   Span
+		span   series.Span
 	}
 	random := rand.New(rand.NewPCG(1, 1))
 	l := New()

@@ -16,9 +16,6 @@ type Stamp struct {
 	Count uint64 // number of changes so far
 }
 
-// Span is the former name of series.Span.
-type Span = series.Span
-
 // MaxSpans is the maximum number of ranges that Since returns; if there are more, the oldest are joined.
 const MaxSpans = 32
 
@@ -81,14 +78,14 @@ func newRing(width int64, buckets int) ring {
 }
 
 // Add records that samples in these ranges have changed.
-func (l *Log) Add(spans ...Span) {
+func (l *Log) Add(spans ...series.Span) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.mu.count++
 	l.mu.times.add(spans, l.mu.count)
 }
 
-func (l *timeline) add(spans []Span, count uint64) {
+func (l *timeline) add(spans []series.Span, count uint64) {
 	for _, s := range spans {
 		if s.Mint <= s.Maxt {
 			l.note(0, s, count)

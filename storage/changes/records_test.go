@@ -15,11 +15,11 @@ func exampleRecords() (snapshot, entry []byte) {
 	j.salt, j.mu.lives[0].id = 16, 5
 	for cause := range causes {
 		at := int64(cause) * day
-		e := &Entry{Cause: cause, Spans: []Span{{Mint: at, Maxt: at}}}
+		e := &Entry{Cause: cause, Spans: []series.Span{{Mint: at, Maxt: at}}}
 		j.Begin(e)
 		j.End(e, e.Spans)
 	}
-	e := &Entry{Cause: Written, Spans: []Span{{Mint: -1000, Maxt: -1}, {Mint: 5000, Maxt: 5999}}, count: 5, life: 7}
+	e := &Entry{Cause: Written, Spans: []series.Span{{Mint: -1000, Maxt: -1}, {Mint: 5000, Maxt: 5999}}, count: 5, life: 7}
 	return j.Snapshot(), AppendEntry([]byte("frame"), e)
 }
 
@@ -43,9 +43,9 @@ func TestRecordsOfVersion1(t *testing.T) {
 	require.Equal(t, "frame", string(frame))
 	require.Equal(t, History{
 		Now:       Stamp{Life: 7 ^ 16, Count: 5},
-		Added:     []Span{{Mint: -resolution, Maxt: resolution - 1}, series.Aligned(day, resolution)},
-		Copied:    []Span{series.Aligned(2*day, resolution)},
-		Rewritten: []Span{series.Aligned(3*day, resolution)},
+		Added:     []series.Span{{Mint: -resolution, Maxt: resolution - 1}, series.Aligned(day, resolution)},
+		Copied:    []series.Span{series.Aligned(2*day, resolution)},
+		Rewritten: []series.Span{series.Aligned(3*day, resolution)},
 	}, r.Finish().History(Origin()))
 }
 
@@ -61,7 +61,7 @@ func TestStampsCoverOnlySyncedEntries(t *testing.T) {
 	j = r.Finish()
 	write(j, 5000)
 	_, written := j.Writes(stamp)
-	require.Equal(t, []Span{{Mint: 5000, Maxt: 5999}}, written)
+	require.Equal(t, []series.Span{{Mint: 5000, Maxt: 5999}}, written)
 }
 
 func FuzzRecovery(f *testing.F) {

@@ -45,14 +45,6 @@ func (c prometheusClient) Do(ctx context.Context, req *http.Request) (*http.Resp
 	return resp, body, err
 }
 
-// IsDenied reports whether an error of Prometheus' library is a response with status 401 or 403.
-//
-// Deprecated: Use httpretry.Classify with the error of Caller.Query.
-func IsDenied(err error) bool {
-	refused, ok := errors.AsType[*v1.Error](err)
-	return ok && refused.Type == v1.ErrClient && (strings.HasSuffix(refused.Msg, " 401") || strings.HasSuffix(refused.Msg, " 403"))
-}
-
 // WithDetail adds the server's own text to an error of Prometheus' library, which omits it for most statuses.
 func WithDetail(err error) error {
 	refused, ok := errors.AsType[*v1.Error](err)

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -55,11 +54,6 @@ func (f *File) Backup() *Backup {
 
 // Interval returns the time between two backups.
 func (b *Backup) Interval() time.Duration { return time.Duration(b.Every) }
-
-// Retention returns Keep, or its initial value if it is left out.
-//
-// Deprecated: The cluster may have another value in force. Use Keep.
-func (b *Backup) Retention() time.Duration { return cmp.Or(time.Duration(b.Keep), 30*24*time.Hour) }
 
 // Bucket returns where backups go. What the file leaves unset comes from the AWS_* variables that getenv returns.
 func (b *Backup) Bucket(getenv func(string) string) bucket.Config { return b.bucket().WithEnv(getenv) }

@@ -45,13 +45,12 @@ func TestBackup(t *testing.T) {
 	f := parse("barograph: {backup: {url: 'file:///mnt/backup'}}")
 	require.Equal(t, 5*time.Minute, f.Backup().Interval())
 	require.Zero(t, f.Backup().Keep)
-	require.Equal(t, 30*24*time.Hour, f.Backup().Retention())
 	require.Empty(t, f.checkBackup())
 	require.Empty(t, RestartRequired(none, f))
 
 	f = parse("barograph: {backup: {url: 's3://backups/prod', every: 1s, keep: 1h, region: eu, ca_file: ca.pem, access_key_id: id, secret_access_key: hunter2}}")
 	require.Equal(t, time.Second, f.Backup().Interval())
-	require.Equal(t, time.Hour, f.Backup().Retention())
+	require.Equal(t, time.Hour, time.Duration(f.Backup().Keep))
 	require.Contains(t, f.String(), "s3://backups/prod")
 	require.NotContains(t, f.String(), "hunter2")
 	require.Equal(t,

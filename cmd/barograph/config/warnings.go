@@ -43,13 +43,6 @@ func zeroRetention(setting string, actual Duration) string {
 	return fmt.Sprintf("%s is 0, which does not mean forever: samples are kept for %s; set a long retention, such as 100y", setting, actual)
 }
 
-// LogWarnings logs the mistakes in a file that is being applied, and in the flags that override it.
-//
-// Deprecated: Use FindWarnings before the file is applied, and Warnings.Log afterwards.
-func (c *Flags) LogWarnings(logger *slog.Logger, f *File, inForce Retention) {
-	c.FindWarnings(f).Log(logger, inForce)
-}
-
 // Warnings are the probable mistakes in a file, and in the flags that override it.
 type Warnings struct {
 	// Mistakes are complete sentences.

@@ -24,7 +24,7 @@ func expression(t testing.TB, text string) *eval.Expr {
 	root, err := parser.NewParser(parser.Options{}).ParseExpr(text)
 	require.NoError(t, err)
 	var found *eval.Expr
-	require.NoError(t, eval.RewriteNested(&root, eval.Mode{}, func(x *eval.Expr, _ parser.Expr, _ eval.Nesting) (parser.Expr, error) {
+	require.NoError(t, eval.Rewrite(&root, eval.Mode{}, func(x *eval.Expr, _ parser.Expr, _ eval.Nesting) (parser.Expr, error) {
 		found = x
 		return nil, nil
 	}))
