@@ -46,7 +46,7 @@ func newTieredPair(t *testing.T, width time.Duration, samples map[string][]serie
 	})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, db.Close()) })
-	_, err = db.Backfill(t.Context(), all)
+	_, err = db.Backfill(t.Context(), all, nil)
 	require.NoError(t, err)
 	require.Contains(t, db.Extent().Oldest, width)
 

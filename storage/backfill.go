@@ -43,13 +43,10 @@ const (
 // resolution of samples here below what the retention prescribes.
 //
 // The series must be sorted by series.Compare, and their chunks by MinT. Backfill neither modifies nor keeps them.
-func (db *DB) Backfill(ctx context.Context, all []chunk.Series) (info ImportInfo, err error) {
-	return db.BackfillWith(ctx, all, nil)
-}
-
-// BackfillWith is like Backfill. Unless displaced is nil, it gets the number of samples that are left out because they overlap a
-// window, apart from those that the window evidently has. It may be called several times for one series.
-func (db *DB) BackfillWith(ctx context.Context, all []chunk.Series, displaced func(series.Fingerprint, int64)) (info ImportInfo, err error) {
+//
+// Unless displaced is nil, it gets the number of samples that are left out because they overlap a window, apart from those that the
+// window evidently has. It may be called several times for one series.
+func (db *DB) Backfill(ctx context.Context, all []chunk.Series, displaced func(series.Fingerprint, int64)) (info ImportInfo, err error) {
 	rules := importRules()
 	rules.displaced = displaced
 	b, err := db.newBackfill(&info, db.opts.Clock.Now(), rules)
@@ -95,7 +92,7 @@ type backfillRules struct {
 	maxWidth int64
 	// take is called for the memory of this node's own samples. It may be nil.
 	take func(bytes int64) error
-	// displaced is the argument of BackfillWith. It may be nil.
+	// displaced is the argument of Backfill. It may be nil.
 	displaced func(series.Fingerprint, int64)
 }
 

@@ -83,7 +83,7 @@ func sortedSeries(all ...chunk.Series) []chunk.Series {
 
 func (r *running) backfill(t testing.TB, all ...chunk.Series) ImportInfo {
 	t.Helper()
-	info, err := r.Backfill(t.Context(), sortedSeries(all...))
+	info, err := r.Backfill(t.Context(), sortedSeries(all...), nil)
 	require.NoError(t, err)
 	return info
 }
@@ -462,7 +462,7 @@ func TestBackfillAroundAWindow(t *testing.T) {
 
 func TestBackfillRejectsUnknownWidths(t *testing.T) {
 	db := run(t, vfs.NewMem(), dueBy(december))
-	_, err := db.Backfill(t.Context(), sortedSeries(encoded(t, named("m"), floats(midnight, midnight+hour, 15_000), 7*60_000)))
+	_, err := db.Backfill(t.Context(), sortedSeries(encoded(t, named("m"), floats(midnight, midnight+hour, 15_000), 7*60_000)), nil)
 	require.ErrorContains(t, err, "windows of 420000 ms")
 	require.Empty(t, db.tiers())
 }

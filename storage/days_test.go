@@ -23,7 +23,7 @@ func movedMonth(t *testing.T) *DB {
 	opts.Events.Damaged = func(i DamageInfo) { t.Errorf("part %s counts as damaged", i.Part) }
 	db := run(t, vfs.NewMem(), opts).DB
 	for rest := range 2 {
-		_, err := db.Backfill(t.Context(), someDays(movedSeries, midnight, movedDays, time.Minute, func(i int) bool { return i%2 == rest }))
+		_, err := db.Backfill(t.Context(), someDays(movedSeries, midnight, movedDays, time.Minute, func(i int) bool { return i%2 == rest }), nil)
 		require.NoError(t, err)
 	}
 	require.Len(t, db.parts.snapshot(), 2)
@@ -98,7 +98,7 @@ func TestMergeOfAMonthCopiesOnlyUnchangedSeries(t *testing.T) {
 	deleteAnHour(t, db, "0")
 	require.NoError(t, db.Expire(t.Context(), expiry.History{{Number: 1, Rules: expiry.Rules{keepFor(1, "i", "1")}, Today: midnight + 2*dayMillis}}))
 	require.NoError(t, db.Expire(t.Context(), nil))
-	_, err := db.Backfill(t.Context(), someDays(movedSeries, midnight+movedDays*dayMillis, 1, time.Minute, func(i int) bool { return i == 2 }))
+	_, err := db.Backfill(t.Context(), someDays(movedSeries, midnight+movedDays*dayMillis, 1, time.Minute, func(i int) bool { return i == 2 }), nil)
 	require.NoError(t, err)
 	want, inputs := readAll(t, db), db.parts.snapshot()
 
@@ -147,7 +147,7 @@ func TestPackStartsDownsamplesSeriesOfAMergedMonth(t *testing.T) {
 		require.NoError(t, b.Append(series.Sample{ST: midnight - 1, T: at, V: 1}))
 	}
 	ls := series.Labels(key("0"))
-	_, err := db.Backfill(t.Context(), []chunk.Series{{Fingerprint: ls.Fingerprint(), Labels: ls, Chunks: b.Close(nil)}})
+	_, err := db.Backfill(t.Context(), []chunk.Series{{Fingerprint: ls.Fingerprint(), Labels: ls, Chunks: b.Close(nil)}}, nil)
 	require.NoError(t, err)
 	require.Zero(t, selectByDays(t, db, "0").width)
 

@@ -34,7 +34,7 @@ func displacedBy(t *testing.T, imports ...chunk.Series) (displaced int64) {
 
 	for _, s := range imports {
 		displaced = 0
-		_, err := db.BackfillWith(t.Context(), []chunk.Series{s}, func(fp series.Fingerprint, samples int64) {
+		_, err := db.Backfill(t.Context(), []chunk.Series{s}, func(fp series.Fingerprint, samples int64) {
 			require.Equal(t, s.Fingerprint, fp)
 			displaced += samples
 		})

@@ -115,7 +115,7 @@ func TestExpiryAgainstAModel(t *testing.T) {
 				}
 			case 3:
 				all := someDays(4, day, 1, 12*time.Hour, everySeries)
-				_, err := db.Backfill(ctx, all)
+				_, err := db.Backfill(ctx, all, nil)
 				require.NoError(t, err)
 				for _, s := range all {
 					ts, vs, err := chunk.Decode(nil, nil, s.Chunks[0])
@@ -160,13 +160,13 @@ func TestExpiryWithoutHistory(t *testing.T) {
 	db, first := run(t, vfs.NewMem(), Options{Retention: century}), floor(longAgo, dayMillis)
 	all := someDays(1, first, 3, 24*time.Hour, everySeries)
 	samples := func() int { return len(readAll(t, db.DB)[key("0")]) }
-	_, err := db.Backfill(t.Context(), all)
+	_, err := db.Backfill(t.Context(), all, nil)
 	require.NoError(t, err)
 	require.NoError(t, db.Expire(t.Context(), expiry.History{{Origin: "a", Number: 9, Rules: expiry.Rules{keepFor(1, "i", "0")}, Today: first + 3*dayMillis}}))
 	require.NoError(t, db.Expire(t.Context(), nil))
 	require.Empty(t, db.Expiry().Rules)
 	require.Equal(t, 1, samples())
-	_, err = db.Backfill(t.Context(), all)
+	_, err = db.Backfill(t.Context(), all, nil)
 	require.NoError(t, err)
 	require.Equal(t, 3, samples())
 	require.NoError(t, db.Expire(t.Context(), expiry.History{{Origin: "b", Number: 1, Rules: expiry.Rules{keepFor(2, "i", "0")}, Today: first + 3*dayMillis}}))
@@ -176,7 +176,7 @@ func TestExpiryWithoutHistory(t *testing.T) {
 func TestMonthIsRewrittenOnce(t *testing.T) {
 	db := run(t, vfs.NewMem(), Options{Retention: 24 * time.Hour, Tiers: []Tier{{Width: 5 * time.Minute, Retention: century}}})
 	first := time.Date(2023, 6, 1, 0, 0, 0, 0, time.UTC).UnixMilli()
-	_, err := db.Backfill(t.Context(), someDays(2, first, 30, time.Hour, everySeries))
+	_, err := db.Backfill(t.Context(), someDays(2, first, 30, time.Hour, everySeries), nil)
 	require.NoError(t, err)
 	parts := map[string]bool{}
 	for day := range int64(32) {
@@ -209,9 +209,9 @@ func TestDiskAfterAYear(t *testing.T) {
 		first := time.Date(2023, 1, 1, 0, 0, 0, 0, time.UTC).UnixMilli()
 		for day := range int64(days) {
 			start, today := first+day*dayMillis, first+(day+1)*dayMillis
-			_, err := ruled.Backfill(t.Context(), someDays(n, start, 1, 10*time.Minute, everySeries))
+			_, err := ruled.Backfill(t.Context(), someDays(n, start, 1, 10*time.Minute, everySeries), nil)
 			require.NoError(t, err)
-			_, err = ideal.Backfill(t.Context(), someDays(n, start, 1, 10*time.Minute, func(i int) bool { return i%10 == 0 || day >= days-30 }))
+			_, err = ideal.Backfill(t.Context(), someDays(n, start, 1, 10*time.Minute, func(i int) bool { return i%10 == 0 || day >= days-30 }), nil)
 			require.NoError(t, err)
 			rules := expiry.Rules{keepFor(days, "i", ".*0"), keepFor(30, "__name__", ".+")}
 			require.NoError(t, ruled.Expire(t.Context(), expiry.History{{Origin: "test", Number: uint64(day + 1), Rules: rules, Today: today}}))

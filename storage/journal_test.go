@@ -115,7 +115,7 @@ func TestJournalSurvivesEveryCrash(t *testing.T) {
 			samples.Hint = step == "hint"
 			put(t, db.DB, samples)
 		case "backfill":
-			_, err = db.Backfill(ctx, sampleOfMinute(n))
+			_, err = db.Backfill(ctx, sampleOfMinute(n), nil)
 		case "move":
 			_, err = db.Import(ctx, chunk.SetOf(sampleOfMinute(n)))
 		case "repair":
@@ -183,7 +183,7 @@ func TestJournalNoticesLosses(t *testing.T) {
 			disk := crashfs.New()
 			db := run(t, disk, durableOptions())
 			writeMinute(t, db, 0)
-			snapshot, err := db.Snapshot(t.Context(), false)
+			snapshot, err := db.Snapshot(t.Context(), false, nil)
 			require.NoError(t, err)
 			earlier := disk.CrashClone(vfs.CrashCloneCfg{})
 			writeMinute(t, db, 1)
@@ -270,7 +270,7 @@ func TestRetentionOnFullDiskIsRecorded(t *testing.T) {
 	before := follow(t, db)
 
 	full.Store(true)
-	_, err := db.Backfill(t.Context(), sampleOfMinute(1))
+	_, err := db.Backfill(t.Context(), sampleOfMinute(1), nil)
 	require.ErrorIs(t, err, ErrFull, "samples are not added without a record")
 	db.supersede(db.parts.snapshot())
 	require.Empty(t, readAll(t, db.DB))

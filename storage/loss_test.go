@@ -22,7 +22,7 @@ func afterPowerLoss(disk *crashfs.Disk) *crashfs.Disk { return disk.CrashClone(v
 func TestLossVerdict(t *testing.T) {
 	flush := func(t *testing.T, db *running) { require.NoError(t, db.Flush(t.Context())) }
 	backfill := func(t *testing.T, db *running) {
-		_, err := db.Backfill(t.Context(), sampleOfMinute(2))
+		_, err := db.Backfill(t.Context(), sampleOfMinute(2), nil)
 		require.NoError(t, err)
 	}
 	logGarbage := func(t *testing.T, db *running) {

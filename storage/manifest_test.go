@@ -87,7 +87,7 @@ func TestTruncatedManifest(t *testing.T) {
 	mem := vfs.NewMem()
 	db := run(t, mem, Options{Retention: century})
 	fill(t, db.DB, 3)
-	snapshot, err := db.Snapshot(t.Context(), false)
+	snapshot, err := db.Snapshot(t.Context(), false, nil)
 	require.NoError(t, err)
 	crashed := filesOf(t, mem, "data")
 	db.stop()
@@ -139,7 +139,7 @@ func TestTruncatedManifestLosesNothingSilently(t *testing.T) {
 		writeMinute(t, db, minute)
 		require.NoError(t, db.Flush(t.Context()))
 	}
-	_, err := db.Backfill(t.Context(), sampleOfMinute(4))
+	_, err := db.Backfill(t.Context(), sampleOfMinute(4), nil)
 	require.NoError(t, err)
 	want := readAll(t, db.DB)
 	files := filesOf(t, afterPowerLoss(disk), "data")

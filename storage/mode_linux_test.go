@@ -20,7 +20,7 @@ func TestDirectoryModes(t *testing.T) {
 		require.NoError(t, err)
 		defer func() { require.NoError(t, db.Close()) }()
 
-		name, err := db.Snapshot(t.Context(), true)
+		name, err := db.Snapshot(t.Context(), true, nil)
 		require.NoError(t, err)
 		return filepath.Join(snapshotsDir, name)
 	}

@@ -209,7 +209,7 @@ func TestClosed(t *testing.T) {
 	require.ErrorIs(t, err, ErrClosed)
 	_, err = db.LabelValues(ctx, "a", series.Selector{})
 	require.ErrorIs(t, err, ErrClosed)
-	_, err = db.Snapshot(ctx, true)
+	_, err = db.Snapshot(ctx, true, nil)
 	require.ErrorIs(t, err, ErrClosed)
 	for what, err := range map[string]error{
 		"flush": db.Flush(ctx), "delete": db.Delete(ctx, 0, 1, equal("a", "b")), "clean": db.CleanTombstones(ctx),
@@ -230,12 +230,12 @@ func TestUnfinishedSnapshot(t *testing.T) {
 		return names
 	}
 
-	first, err := db.Snapshot(t.Context(), false)
+	first, err := db.Snapshot(t.Context(), false, nil)
 	require.NoError(t, err)
 	require.Equal(t, []string{first}, snapshots(mem.CrashClone(vfs.CrashCloneCfg{})), "after a power failure")
 
 	var killed vfs.FS
-	_, err = db.SnapshotWith(t.Context(), false, func(string) error {
+	_, err = db.Snapshot(t.Context(), false, func(string) error {
 		killed = mem.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))})
 		return io.ErrShortWrite
 	})
@@ -263,9 +263,9 @@ func TestSnapshot(t *testing.T) {
 	require.NoError(t, db.Delete(ctx, longAgo, longAgo+testSlot/2, equal("i", "1")))
 	put(t, db.DB, row(refs, longAgo+4*testSlot, 77))
 	whole, begun := readAll(t, db.DB), time.Now().Truncate(time.Second)
-	without, err := db.Snapshot(ctx, true)
+	without, err := db.Snapshot(ctx, true, nil)
 	require.NoError(t, err)
-	with, err := db.Snapshot(ctx, false)
+	with, err := db.Snapshot(ctx, false, nil)
 	require.NoError(t, err)
 	require.NotEqual(t, with, without)
 	require.Equal(t, whole, readAll(t, db.DB))

@@ -251,7 +251,7 @@ func (s *busyStore) importRaw() {
 
 func (s *busyStore) backfill() {
 	s.add(func(times []int64) {
-		_, err := s.Backfill(s.t.Context(), burstSeries(times))
+		_, err := s.Backfill(s.t.Context(), burstSeries(times), nil)
 		require.NoError(s.t, err)
 	})
 }
@@ -326,7 +326,7 @@ func (s *busyStore) quarantinePartAt(i int) {
 }
 
 func (s *busyStore) snapshot() {
-	name, err := s.Snapshot(s.t.Context(), false)
+	name, err := s.Snapshot(s.t.Context(), false, nil)
 	require.NoError(s.t, err)
 	s.snapshots[name] = s.want
 }

@@ -27,13 +27,10 @@ const unfinishedPrefix = ".tmp-"
 // Snapshot copies all data to a directory below snapshots/ and returns its name. The copy consists of hard links, so it is
 // cheap, and Open can use it as a data directory. With skipHead it leaves out samples that are not flushed yet. The directory
 // gets its name only when it is complete.
-func (db *DB) Snapshot(ctx context.Context, skipHead bool) (string, error) {
-	return db.SnapshotWith(ctx, skipHead, nil)
-}
-
-// SnapshotWith is like Snapshot, but lets complete add files to the directory before it gets its name, unless it is nil. It must
-// sync them, and must not call methods of the DB that do maintenance.
-func (db *DB) SnapshotWith(ctx context.Context, skipHead bool, complete func(dir string) error) (string, error) {
+//
+// Unless complete is nil, it may add files to the directory before that. It must sync them, and must not call methods of the DB that
+// do maintenance.
+func (db *DB) Snapshot(ctx context.Context, skipHead bool, complete func(dir string) error) (string, error) {
 	if err := db.beginMaintenance(); err != nil {
 		return "", err
 	}

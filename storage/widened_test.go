@@ -26,7 +26,7 @@ func hourlyHistograms(t *testing.T, isFinalized *bool) *DB {
 
 	db := run(t, vfs.NewMem(), Options{Tiers: []Tier{{Width: time.Hour, Retention: century}}, MayUseBands: func() bool { return *isFinalized }}).DB
 	ls := series.FromStrings("__name__", "latency", "i", "0")
-	_, err = db.Backfill(t.Context(), []chunk.Series{{Labels: ls, Fingerprint: ls.Fingerprint(), Chunks: thinned}})
+	_, err = db.Backfill(t.Context(), []chunk.Series{{Labels: ls, Fingerprint: ls.Fingerprint(), Chunks: thinned}}, nil)
 	require.NoError(t, err)
 	return db
 }

@@ -34,7 +34,7 @@ type Options struct {
 type Store struct {
 	// Shards flushes the head, and returns the shards that have samples.
 	Shards func(context.Context) (*series.ShardSet, error)
-	// Snapshot is storage.DB.SnapshotWith.
+	// Snapshot is storage.DB.Snapshot.
 	Snapshot func(ctx context.Context, skipHead bool, complete func(dir string) error) (name string, err error)
 	// Drop is storage.DB.DropShards.
 	Drop func(ctx context.Context, shards *series.ShardSet, before uint32) error

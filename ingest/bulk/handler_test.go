@@ -278,7 +278,7 @@ func FuzzCorruptChunks(f *testing.F) {
 		defer db.Close()
 		n := newWorld(t, 1, 0, limit.Options{}).nodes[0]
 		n.handler.cluster.opts.Backfill = func(ctx context.Context, all []chunk.Series, _ func(series.Fingerprint, int64)) error {
-			_, err := db.Backfill(ctx, all)
+			_, err := db.Backfill(ctx, all, nil)
 			return err
 		}
 		var before, after runtime.MemStats

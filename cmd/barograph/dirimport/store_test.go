@@ -36,7 +36,7 @@ func writeStore(t *testing.T, downsampled bool, all ...steady) string {
 		ls := series.FromStrings(s.labels...)
 		encoded = append(encoded, chunk.Series{Fingerprint: ls.Fingerprint(), Labels: ls, Chunks: b.Close(nil)})
 	}
-	_, err = db.Backfill(t.Context(), chunk.JoinSeries(encoded))
+	_, err = db.Backfill(t.Context(), chunk.JoinSeries(encoded), nil)
 	require.NoError(t, err)
 	require.NoError(t, db.Downsample(t.Context()))
 	require.NoError(t, db.Close())

@@ -16,7 +16,7 @@ func (s *stack) openBulk(*scope) error {
 	opts := bulk.ClusterOptions{
 		Peers: s.peers, Limits: s.limits, WaitForMerges: s.db.WaitForMerges, Logger: s.logger, Registerer: s.registry,
 		Backfill: func(ctx context.Context, all []chunk.Series, displaced func(series.Fingerprint, int64)) error {
-			_, err := s.db.BackfillWith(ctx, all, displaced)
+			_, err := s.db.Backfill(ctx, all, displaced)
 			return err
 		},
 	}

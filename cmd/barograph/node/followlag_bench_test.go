@@ -53,7 +53,7 @@ func BenchmarkStandbyLag(b *testing.B) {
 	var filling errgroup.Group
 	for _, db := range []*storage.DB{primaryDB.Load(), standbyDB.Load()} {
 		filling.Go(func() error {
-			_, err := db.Backfill(b.Context(), history)
+			_, err := db.Backfill(b.Context(), history, nil)
 			return err
 		})
 	}

@@ -79,7 +79,7 @@ func (r *member) openRescue() {
 // rescueSnapshot adds what this node itself has lost, so that an import reports it. The losses of the cluster are why it is taken.
 func (r *member) rescueSnapshot(ctx context.Context, skipHead bool, complete func(dir string) error) (string, error) {
 	lacks := catalog.SnapshotCoverage{Replica: losses.OfGaps(r.repairer.Gaps())}
-	return r.db.SnapshotWith(ctx, skipHead, func(dir string) error {
+	return r.db.Snapshot(ctx, skipHead, func(dir string) error {
 		return errors.Join(lacks.Save(r.node.cfg.disk, dir), complete(dir))
 	})
 }

@@ -25,7 +25,7 @@ func (s *stack) snapshot(ctx context.Context, skipHead bool) (string, error) {
 		}
 	}
 	about, lacks := s.describeSnapshot(), s.snapshotCoverage()
-	return s.db.SnapshotWith(ctx, skipHead, func(dir string) error {
+	return s.db.Snapshot(ctx, skipHead, func(dir string) error {
 		p := s.peers.Placement() // A shard may have moved away meanwhile.
 		about.Shards = slices.DeleteFunc(about.Shards, func(shard int) bool { return !p.HoldsComplete(series.Shard(shard), s.peers.Self()) })
 
