@@ -1,16 +1,15 @@
 package workload
 
 import (
-	"bytes"
 	"cmp"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/prometheus/common/model"
+
+	"github.com/barograph-db/barograph/storage/textfile"
 )
 
 type dashboard struct {
@@ -36,10 +35,7 @@ type panel struct {
 
 func parseDashboard(text []byte, examples map[string]string) ([]Query, error) {
 	d := &dashboard{}
-	if err := json.Unmarshal(text, d); err != nil {
-		if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
-			err = fmt.Errorf("line %d: %w", 1+bytes.Count(text[:syntax.Offset], []byte("\n")), err)
-		}
+	if err := textfile.UnmarshalJSON(text, d); err != nil {
 		return nil, fmt.Errorf("not a Grafana dashboard: %w", err)
 	}
 	d = cmp.Or(d.Dashboard, d)

@@ -51,7 +51,7 @@ func TestTargetFiles(t *testing.T) {
 		require.Equal(t, step.want, describe(d.refresh()))
 	}
 	require.Equal(t, 1, strings.Count(log.String(), "Could not read"))
-	require.Contains(t, log.String(), "a.json:1: unexpected end of JSON input")
+	require.Contains(t, log.String(), "a.json:1:29: the file is truncated")
 	require.Equal(t, 1.0, testutil.ToFloat64(m.fileErrors))
 }
 
@@ -97,10 +97,10 @@ func TestTargetFileWithSeveralDocuments(t *testing.T) {
 
 func TestJSONHints(t *testing.T) {
 	for text, want := range map[string]string{
-		"":                         "1: unexpected end of JSON input; a file without targets is written as []",
-		"[\n{\"targets\": []},\n]": "3: invalid character ']' looking for beginning of value; JSON allows no comma after the last entry",
-		"// web\n[]":               "1: invalid character '/' looking for beginning of value; JSON allows no comments",
-		`[{"targets": ["http:/`:    "1: unexpected end of JSON input",
+		"":                         "1:1: the file is empty; a file without targets is written as []",
+		"[\n{\"targets\": []},\n]": "3:1: JSON does not allow a comma before ']'",
+		"// web\n[]":               "1:1: JSON does not allow comments",
+		`[{"targets": ["http:/`:    "1:21: the file is truncated",
 	} {
 		_, err := parseTargets("a.json", []byte(text))
 		require.EqualError(t, err, want)
@@ -175,7 +175,7 @@ func TestFileErrors(t *testing.T) {
 		expect("dir/b.json:0=", "")
 
 		write("a.json", "[\n{")
-		expect("none", "a.json:2: unexpected end of JSON input")
+		expect("none", "a.json:2:1: the file is truncated")
 		stop()
 		expect("none", "")
 	})

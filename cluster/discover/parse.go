@@ -2,7 +2,6 @@ package discover
 
 import (
 	"bytes"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -16,6 +15,7 @@ import (
 	"github.com/prometheus/prometheus/discovery/targetgroup"
 	yamlv2 "go.yaml.in/yaml/v2"
 
+	"github.com/barograph-db/barograph/storage/textfile"
 	"github.com/barograph-db/barograph/storage/yamlfile"
 )
 
@@ -75,27 +75,15 @@ func parseTargets(path string, text []byte) (documents []document, err error) {
 
 func parseJSON(text []byte) ([]document, error) {
 	var d document
-	d.err = json.Unmarshal(text, &d.groups)
-	var syntax *json.SyntaxError
-	if errors.As(d.err, &syntax) {
-		return nil, &yamlfile.Error{Line: 1 + bytes.Count(text[:syntax.Offset], []byte("\n")), Text: d.err.Error() + jsonHint(text[:syntax.Offset])}
+	d.err = textfile.UnmarshalJSON(text, &d.groups)
+	syntax, ok := errors.AsType[*textfile.SyntaxError](d.err)
+	if !ok {
+		return []document{d}, nil
 	}
-	return []document{d}, nil
-}
-
-// jsonHint names a common cause of a syntax error, given the text up to and including the offending character.
-func jsonHint(text []byte) string {
-	if len(text) == 0 {
-		return "; a file without targets is written as []"
+	if len(bytes.TrimSpace(text)) == 0 {
+		syntax.Cause += "; a file without targets is written as []"
 	}
-	before := bytes.TrimSpace(text[:len(text)-1])
-	switch last := text[len(text)-1]; {
-	case (last == ']' || last == '}') && bytes.HasSuffix(before, []byte(",")):
-		return "; JSON allows no comma after the last entry"
-	case (last == '/' || last == '#') && bytes.Count(before, []byte(`"`))%2 == 0:
-		return "; JSON allows no comments"
-	}
-	return ""
+	return nil, &yamlfile.Error{Line: syntax.Line, Column: syntax.Column, Text: syntax.Cause}
 }
 
 // parseYAML returns the documents that are not empty.

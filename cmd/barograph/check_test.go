@@ -111,7 +111,7 @@ func TestCheckConfigLooksAtNamedFiles(t *testing.T) {
 		sd("am.json"):                      "",
 		sd("later.json"):                   "",
 		sd("typo.json"):                    `typo.json: json: unknown field "target"`,
-		sd("cut.json"):                     "cut.json:2: unexpected end of JSON input",
+		sd("cut.json"):                     "cut.json:2:1: the file is truncated",
 		sd("url.yml"):                      `url.yml: target "http://am" is not HOST:PORT`,
 		"alerting: {alertmanagers: [{scheme: HTTPS, static_configs: [{targets: ['a:1']}]}]}":                                                             "",
 		"alerting: {alertmanagers: [{static_configs: [{targets: ['http://bad']}], relabel_configs: [{source_labels: [a], target_label: b}]}]}":           `target "http://bad" is not HOST:PORT`,

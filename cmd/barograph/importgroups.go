@@ -82,7 +82,10 @@ var errPushedSince = errors.New("the server has a newer push")
 // importGroups pushes the groups of a Pushgateway to the server. It reports groups that fail, and continues with the
 // others.
 func importGroups(s streams, t *target, text []byte) error {
-	text, err := textfile.Decode(text, maxGroupsFile)
+	if len(text) > maxGroupsFile {
+		return fmt.Errorf("import: the file has more than %d bytes", maxGroupsFile)
+	}
+	text, err := textfile.Decode(text)
 	if err != nil {
 		return fmt.Errorf("import: %w", err)
 	}

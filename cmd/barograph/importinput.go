@@ -106,5 +106,5 @@ func checkFileStart(file *bufio.Reader) error {
 	case bytes.HasPrefix(head, []byte{0, 0, 0, 0}), bytes.HasPrefix(head, []byte{0, 0, 1}), bytes.HasPrefix(head, []byte{0, 0, 3}):
 		return errors.New("the file is binary, perhaps a native export of VictoriaMetrics; if so, " + importVictoria)
 	}
-	return nil
+	return textfile.Check(head)
 }

@@ -36,17 +36,16 @@ func TestTextsAsPeopleWriteThem(t *testing.T) {
 	}
 	want := result(plain)
 	for name, text := range map[string]string{
-		"indented":            "  " + strings.ReplaceAll(plain, "\n", "\n\t "),
-		"capitals":            strings.NewReplacer("gauge", "GAUGE", "histogram", "Histogram").Replace(plain),
-		"more spaces":         strings.NewReplacer("# ", "#  ", " a ", "\ta  ", "} ", "}  ").Replace(plain),
-		"no space after #":    strings.ReplaceAll(plain, "# ", "#"),
-		"trailing spaces":     strings.NewReplacer("gauge\n", "gauge \n", "1\n", "1 \t\n", "3\n", "3 \r\n").Replace(plain),
-		"CRLF":                windows,
-		"byte-order mark":     "\ufeff" + windows,
-		"concatenated files":  strings.ReplaceAll(plain, "# TYPE", "\ufeff# TYPE"),
-		"UTF-16":              inUTF16("\ufeff"+windows, binary.LittleEndian),
-		"UTF-16, big-endian":  inUTF16("\ufeff"+plain, binary.BigEndian),
-		"UTF-16 without mark": inUTF16(plain, binary.LittleEndian),
+		"indented":           "  " + strings.ReplaceAll(plain, "\n", "\n\t "),
+		"capitals":           strings.NewReplacer("gauge", "GAUGE", "histogram", "Histogram").Replace(plain),
+		"more spaces":        strings.NewReplacer("# ", "#  ", " a ", "\ta  ", "} ", "}  ").Replace(plain),
+		"no space after #":   strings.ReplaceAll(plain, "# ", "#"),
+		"trailing spaces":    strings.NewReplacer("gauge\n", "gauge \n", "1\n", "1 \t\n", "3\n", "3 \r\n").Replace(plain),
+		"CRLF":               windows,
+		"byte-order mark":    "\ufeff" + windows,
+		"concatenated files": strings.ReplaceAll(plain, "# TYPE", "\ufeff# TYPE"),
+		"UTF-16":             inUTF16("\ufeff"+windows, binary.LittleEndian),
+		"UTF-16, big-endian": inUTF16("\ufeff"+plain, binary.BigEndian),
 	} {
 		require.Equal(t, want, result(text), name)
 	}
@@ -66,6 +65,7 @@ func TestErrorsNameTheCause(t *testing.T) {
 			"a{x=\"1} 1\n":              "line 1: a quote is not closed",
 			"# TYPE a gaugea 1":         "--data-binary",
 			"# A comment.a 1":           "--data-binary",
+			"a\x00 \x001\x00\n\x00":     "UTF-16 without a byte-order mark",
 			"a 1\na 2\na 3\n":           "2 errors, the first of which is: collected metric",
 		} {
 			code, answer := w.ask("PUT", backup, text)

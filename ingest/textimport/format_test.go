@@ -62,6 +62,12 @@ func TestFormatByContent(t *testing.T) {
 	require.Zero(t, a.Data.Samples)
 }
 
+func TestUTF16WithoutAMarkIsNamed(t *testing.T) {
+	status, a, _ := serve(t, &recorder{}, limit.Options{}, []byte("a\x00 \x001\x00\n\x00"), "/")
+	require.Equal(t, 400, status)
+	require.Contains(t, a.Error, "UTF-16 without a byte-order mark")
+}
+
 // Bodies may be saved in any encoding, and compression is detected if it is not declared.
 func TestBodiesAsSaved(t *testing.T) {
 	const body = "a{b=\"ü\"} 1\nb_two 2\n"

@@ -147,7 +147,13 @@ func (h *Handler) run(q *intake.Request, w http.ResponseWriter, r *http.Request,
 	buf := h.buffers.Get().(*[pieceBytes]byte)
 	defer h.buffers.Put(buf)
 	im.buf = buf[:]
-	return im.run(r.Context(), textfile.NewReader(body))
+
+	text := bufio.NewReaderSize(textfile.NewReader(body), 0)
+	head, _ := text.Peek(textfile.HeadBytes) // The error is returned again when the text is read.
+	if err := textfile.Check(head); err != nil {
+		return &ingest.Error{Reason: ingest.BadMessage, Err: err}
+	}
+	return im.run(r.Context(), text)
 }
 
 // compression detects the compression of a body from its first bytes.

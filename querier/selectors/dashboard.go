@@ -1,9 +1,6 @@
 package selectors
 
 import (
-	"bytes"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 	"regexp"
@@ -13,6 +10,8 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/promql/parser"
+
+	"github.com/barograph-db/barograph/storage/textfile"
 )
 
 // variableQuery matches those queries of Grafana's variables that have PromQL in them: three functions, and a plain selector.
@@ -44,10 +43,7 @@ func InDashboard(text []byte, p parser.Parser) (uses []Use, skipped []string, er
 }
 
 func decode(text []byte) (dashboard map[string]any, err error) {
-	if err := json.Unmarshal(text, &dashboard); err != nil {
-		if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
-			err = fmt.Errorf("line %d: %w", 1+bytes.Count(text[:syntax.Offset], []byte("\n")), err)
-		}
+	if err := textfile.UnmarshalJSON(text, &dashboard); err != nil {
 		return nil, fmt.Errorf("not a dashboard: %w", err)
 	}
 	return dashboard, nil

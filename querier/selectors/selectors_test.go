@@ -55,5 +55,5 @@ func TestInDashboard(t *testing.T) {
 	}, got)
 
 	_, _, err = InDashboard([]byte("{\n  // Mine\n}"), promQL)
-	require.ErrorContains(t, err, "not a dashboard: line 2: invalid character '/'")
+	require.ErrorContains(t, err, "not a dashboard: line 2, column 3: JSON does not allow comments")
 }

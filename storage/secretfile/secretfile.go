@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"slices"
@@ -67,7 +66,10 @@ func read(path string) (secret string, converted bool, err error) {
 	if err != nil {
 		return "", false, err
 	}
-	text, err := io.ReadAll(textfile.NewReader(bytes.NewReader(raw)))
+	text, err := textfile.Decode(raw)
+	if err == nil && bytes.IndexByte(text, 0) >= 0 { // Its first character need not be ASCII.
+		err = textfile.ErrUnmarked
+	}
 	if err != nil {
 		return "", false, fmt.Errorf("%s: %w", path, err)
 	}

@@ -75,6 +75,12 @@ func TestEncodings(t *testing.T) {
 		}
 		require.Equal(t, before, c.String(), "the caller's configuration is unchanged")
 
+		for _, unmarked := range []string{"p\x00w\x00", "\x3f\x04\n\x00"} {
+			require.NoError(t, os.WriteFile("f", []byte(unmarked), 0o600))
+			_, err = client.Get(url)
+			require.ErrorContains(t, err, "UTF-16 without a byte-order mark", keys)
+		}
+
 		require.NoError(t, os.Remove("f"))
 		_, err = client.Get(url)
 		require.ErrorContains(t, err, "open f: no such file", keys)

@@ -1,11 +1,8 @@
-// Package textfile reads text files in any common encoding.
+// Package textfile reads text files as people save them.
 //
-// Editors and shells may save a byte-order mark, UTF-16 (Notepad, PowerShell's redirection), or compressed text whose
-// name does not say so. Barograph reads all files from users with this package, so that it treats them alike:
+// Editors and shells may write a byte-order mark, or UTF-16 with one (Notepad, PowerShell's redirection). Barograph reads all files
+// from users with this package, so that it treats them alike, and explains their mistakes alike. UTF-8 passes unchanged, and so do
+// carriage returns.
 //
-//	bytes ──> gzip? zstd? ──> UTF-16? byte-order mark? ──> UTF-8
-//	          Compression     NewReader
-//	          └───────────────── Read ─────────────────┘
-//
-// Each step depends only on the first bytes. UTF-8 passes unchanged, and so do carriage returns.
+// Only imports and responses may be compressed: see Decompress.
 package textfile

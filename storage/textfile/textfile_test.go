@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"errors"
 	"io"
-	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -33,25 +32,61 @@ func pack(t testing.TB, text []byte, with string) []byte {
 	return out.Bytes()
 }
 
+func inUTF16(t testing.TB, text string, order unicode.Endianness, mark unicode.BOMPolicy) []byte {
+	b, err := unicode.UTF16(order, mark).NewEncoder().Bytes([]byte(text))
+	require.NoError(t, err)
+	return b
+}
+
 // saved returns text as different programs save it.
 func saved(t testing.TB, text string) map[string][]byte {
-	utf16 := func(order unicode.Endianness, mark unicode.BOMPolicy) []byte {
-		b, err := unicode.UTF16(order, mark).NewEncoder().Bytes([]byte(text))
+	return map[string][]byte{
+		"as it is":          []byte(text),
+		"with a mark":       []byte("\ufeff" + text),
+		"UTF-16":            inUTF16(t, text, unicode.LittleEndian, unicode.UseBOM),
+		"big-endian UTF-16": inUTF16(t, text, unicode.BigEndian, unicode.UseBOM),
+	}
+}
+
+func TestWhatIsNoTextNamesItsCause(t *testing.T) {
+	const text = "a: 1\n"
+	for _, c := range []struct {
+		saved []byte
+		want  string
+	}{
+		{inUTF16(t, text, unicode.LittleEndian, unicode.IgnoreBOM), "UTF-16 without a byte-order mark"},
+		{inUTF16(t, text, unicode.BigEndian, unicode.IgnoreBOM), "UTF-16 without a byte-order mark"},
+		{pack(t, []byte(text), Gzip), "compressed with gzip"},
+		{pack(t, []byte(text), Zstd), "compressed with zstd"},
+	} {
+		_, err := Decode(c.saved)
+		require.ErrorContains(t, err, c.want)
+
+		path := filepath.Join(t.TempDir(), "file")
+		require.NoError(t, os.WriteFile(path, c.saved, 0o600))
+		_, err = Read(path, 100)
+		require.ErrorContains(t, err, c.want)
+		require.ErrorContains(t, err, path)
+	}
+}
+
+func TestDecompress(t *testing.T) {
+	const text = "some text that may be cut"
+	read := func(b []byte) ([]byte, error) {
+		plain, release, err := Decompress(bytes.NewReader(b))
 		require.NoError(t, err)
-		return b
+		defer release()
+		return io.ReadAll(plain)
 	}
-	out := map[string][]byte{
-		"as it is":             []byte(text),
-		"with a mark":          []byte("\ufeff" + text),
-		"UTF-16":               utf16(unicode.LittleEndian, unicode.UseBOM),
-		"UTF-16 of big endian": utf16(unicode.BigEndian, unicode.UseBOM),
-		"UTF-16, no mark":      utf16(unicode.LittleEndian, unicode.IgnoreBOM),
-		"the other, no mark":   utf16(unicode.BigEndian, unicode.IgnoreBOM),
+	for _, with := range []string{Gzip, Zstd} {
+		b := pack(t, []byte(text), with)
+		got, err := read(b)
+		require.NoError(t, err, with)
+		require.Equal(t, text, string(got), with)
+
+		_, err = read(b[:len(b)-3])
+		require.Error(t, err, with)
 	}
-	for name, b := range maps.Clone(out) {
-		out[name+" in gzip"], out[name+" in zstd"] = pack(t, b, Gzip), pack(t, b, Zstd)
-	}
-	return out
 }
 
 func TestTextIsTheSameHoweverSaved(t *testing.T) {
@@ -60,7 +95,7 @@ func TestTextIsTheSameHoweverSaved(t *testing.T) {
 			if text == "" && strings.HasPrefix(how, "UTF-16") {
 				continue // There is only a byte-order mark.
 			}
-			got, err := Decode(b, int64(len(text)))
+			got, err := Decode(b)
 			require.NoError(t, err, how)
 			require.Equal(t, text, string(got), how)
 
@@ -80,9 +115,6 @@ func TestTextIsTheSameHoweverSaved(t *testing.T) {
 func TestNewReaderInSmallPieces(t *testing.T) {
 	text := strings.Repeat("x{a=\"ü\"} 1\n", 1000)
 	for how, b := range saved(t, text) {
-		if strings.Contains(how, " in ") {
-			continue
-		}
 		got, err := io.ReadAll(iotest.OneByteReader(NewReader(iotest.HalfReader(bytes.NewReader(b)))))
 		require.NoError(t, err, how)
 		require.Equal(t, text, string(got), how)
@@ -105,11 +137,6 @@ func TestErrorsStay(t *testing.T) {
 		_, err := r.Read(make([]byte, 100))
 		require.ErrorIs(t, err, broken)
 	}
-	for _, with := range []string{Gzip, Zstd} {
-		b := pack(t, []byte("some text that is cut"), with)
-		_, err := Decode(b[:len(b)-3], 100)
-		require.Error(t, err, with)
-	}
 	_, err := Read("", 100)
 	require.ErrorContains(t, err, "the file name is empty")
 	_, err = Read(filepath.Join(t.TempDir(), "none"), 100)
@@ -129,8 +156,8 @@ func FuzzDecode(f *testing.F) {
 		f.Add(b)
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if text, err := Decode(b, 1<<16); err == nil {
-			require.LessOrEqual(t, len(text), 1<<16)
+		if text, err := Decode(b); err == nil {
+			require.LessOrEqual(t, len(text), 2*len(b))
 		}
 	})
 }

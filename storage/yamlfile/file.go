@@ -98,9 +98,9 @@ type File struct {
 	ends []int  // where each line ends, including its break
 }
 
-// Parse parses a text in any encoding that YAML allows. The error is an *Error.
+// Parse parses a text in UTF-8, or in UTF-16 with a byte-order mark. The error is an *Error.
 func Parse(text []byte) (*File, error) {
-	text, err := io.ReadAll(textfile.NewReader(bytes.NewReader(text)))
+	text, err := textfile.Decode(text)
 	if err != nil {
 		return nil, &Error{Text: err.Error()}
 	}

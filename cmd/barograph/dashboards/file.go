@@ -9,9 +9,9 @@ import (
 	"path"
 	"regexp"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/barograph-db/barograph/storage/excerpt"
+	"github.com/barograph-db/barograph/storage/textfile"
 )
 
 // summary is what the list shows of a dashboard.
@@ -96,29 +96,18 @@ func parseObject(text []byte) (object, error) {
 	if len(bytes.TrimSpace(text)) == 0 {
 		return nil, errors.New("the file is empty")
 	}
-	for i := 0; i < len(text); {
-		r, size := utf8.DecodeRune(text[i:])
-		if r == utf8.RuneError && size == 1 {
-			return nil, fmt.Errorf("%s: the text is not valid UTF-8; save the file as UTF-8", position(text, i))
-		}
-		i += size
+	if err := textfile.CheckUTF8(text); err != nil {
+		return nil, err
 	}
 	var o object
-	err := json.Unmarshal(text, &o)
-	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
-		_, size := utf8.DecodeLastRune(text[:syntax.Offset]) // The offset follows the offending character.
-		return nil, fmt.Errorf("%s: invalid JSON: %w", position(text, int(syntax.Offset)-size), err)
+	err := textfile.UnmarshalJSON(text, &o)
+	if syntax, ok := errors.AsType[*textfile.SyntaxError](err); ok {
+		return nil, syntax
 	}
 	if err != nil {
 		return nil, errors.New("the file is not a Grafana dashboard: it must contain one JSON object")
 	}
 	return o, nil
-}
-
-func position(text []byte, offset int) string {
-	before := text[:offset]
-	line := before[bytes.LastIndexByte(before, '\n')+1:]
-	return fmt.Sprintf("line %d, column %d", bytes.Count(before, []byte("\n"))+1, utf8.RuneCount(line)+1)
 }
 
 // uidOfFile derives a UID that stays the same as long as the file keeps its name. If characters have to be replaced, a

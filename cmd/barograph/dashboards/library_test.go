@@ -103,10 +103,10 @@ func TestFormsOfAFile(t *testing.T) {
 func TestUnusableFiles(t *testing.T) {
 	for text, want := range map[string]string{
 		" \n":                               "the file is empty",
-		"{\r\n  \"title\": \"ä\",}":         "line 2, column 16: invalid JSON: invalid character '}' looking for beginning of object key string",
+		"{\r\n  \"title\": \"ä\",}":         "line 2, column 16: JSON does not allow a comma before '}'",
 		"{\n\"title\": \"\xe4\"}":           "line 2, column 11: the text is not valid UTF-8; save the file as UTF-8",
-		`{"panels": [`:                      "line 1, column 12: invalid JSON: unexpected end of JSON input",
-		`{"title": “a”}`:                    "line 1, column 11: invalid JSON: invalid character '“' looking for beginning of value",
+		`{"panels": [`:                      "line 1, column 12: the file is truncated",
+		`{"title": “a”}`:                    `line 1, column 11: JSON requires straight double quotes (")`,
 		`[]`:                                "the file is not a Grafana dashboard: it must contain one JSON object",
 		`{"panels": 1}`:                     `the file is not a Grafana dashboard: it has no list of "panels"`,
 		`{"spec": {"elements": {}}}`:        "the dashboard uses Grafana's schema v2, which is not supported; export it in the classic format",

@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
@@ -85,13 +84,11 @@ func readMeta(path string) (Block, error) {
 }
 
 func parseMeta(text []byte) (Block, error) {
-	for i, line := range bytes.Split(text, []byte("\n")) {
-		if !utf8.Valid(line) { // Package json would silently replace the bytes, also in labels.
-			return Block{}, fmt.Errorf("line %d: the text is not valid UTF-8", i+1)
-		}
+	if err := textfile.CheckUTF8(text); err != nil {
+		return Block{}, err
 	}
 	var m meta
-	if err := json.Unmarshal(text, &m); err != nil {
+	if err := textfile.UnmarshalJSON(text, &m); err != nil {
 		return Block{}, explainJSON(text, err)
 	}
 	switch {
@@ -129,46 +126,25 @@ func parseMeta(text []byte) (Block, error) {
 	}, nil
 }
 
-// explainJSON adds the line to an error of package json, and describes it without Go's type names.
+// explainJSON adds the line to an error about the type of a value, and describes it without Go's type names.
 func explainJSON(text []byte, err error) error {
-	line := func(offset int64) int { return 1 + bytes.Count(text[:max(offset-1, 0)], []byte("\n")) }
-	if len(bytes.TrimSpace(text)) == 0 {
-		return errors.New("the file is empty")
-	}
-	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		want := "an object"
-		switch wrong.Type.Kind() {
-		case reflect.Int, reflect.Int64:
-			want = "an integer"
-		case reflect.String:
-			want = "a string in double quotes"
-		case reflect.Slice:
-			want = "an array"
-		}
-		if wrong.Field == "" {
-			return fmt.Errorf("the file has a JSON %s instead of an object", wrong.Value)
-		}
-		return fmt.Errorf("line %d: %q: expected %s, found %s", line(wrong.Offset), wrong.Field, want, wrong.Value)
-	}
-	syntax, ok := errors.AsType[*json.SyntaxError](err)
+	wrong, ok := errors.AsType[*json.UnmarshalTypeError](err)
 	if !ok {
 		return err
 	}
-	_, size := utf8.DecodeLastRune(text[:syntax.Offset]) // The offset follows the offending character.
-	at := int(syntax.Offset) - size
-	cause := syntax.Error()
-	switch rest, before := string(text[at:]), bytes.TrimSpace(text[:at]); {
-	case strings.Contains(cause, "unexpected end"):
-		cause = "the file is truncated"
-	case strings.Contains(cause, "in string"):
-	case rest[0] == '/' || rest[0] == '#':
-		cause = "JSON does not allow comments"
-	case (rest[0] == '}' || rest[0] == ']') && bytes.HasSuffix(before, []byte(",")):
-		cause = fmt.Sprintf("JSON does not allow a comma before %q", rest[0])
-	case rest[0] == '\'' || strings.HasPrefix(rest, "“") || strings.HasPrefix(rest, "”"):
-		cause = `JSON requires straight double quotes (")`
-	case rest[0] >= utf8.RuneSelf:
-		cause = fmt.Sprintf("unexpected character %#U", []rune(rest)[0])
+	if wrong.Field == "" {
+		return fmt.Errorf("the file has a JSON %s instead of an object", wrong.Value)
 	}
-	return fmt.Errorf("line %d: %s", line(syntax.Offset), cause)
+
+	want := "an object"
+	switch wrong.Type.Kind() {
+	case reflect.Int, reflect.Int64:
+		want = "an integer"
+	case reflect.String:
+		want = "a string in double quotes"
+	case reflect.Slice:
+		want = "an array"
+	}
+	line := 1 + bytes.Count(text[:max(wrong.Offset-1, 0)], []byte("\n"))
+	return fmt.Errorf("line %d: %q: expected %s, found %s", line, wrong.Field, want, wrong.Value)
 }

@@ -1,13 +1,11 @@
 package webconfig
 
 import (
-	"bytes"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"io"
 	"strings"
 	"time"
 
@@ -73,7 +71,7 @@ func inlineFiles(c *web.TLSConfig, from *sources) error {
 		}
 		data, err := from.read(*f.path)
 		if err == nil {
-			data, err = io.ReadAll(textfile.NewReader(bytes.NewReader(data))) // A byte-order mark would hide the first certificate.
+			data, err = textfile.Decode(data) // A byte-order mark would hide the first certificate.
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", f.name, err)

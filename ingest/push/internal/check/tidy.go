@@ -29,9 +29,12 @@ func (b *Body) Tidy() (ingest.Rejections, error) {
 	return t.rejected, err
 }
 
-// toUTF8 converts a text in UTF-16. take is called for its memory.
+// toUTF8 converts a text in UTF-16, which begins with a byte-order mark. take is called for its memory.
 func toUTF8(text []byte, take func(int64) error) ([]byte, error) {
-	if len(text) < 2 || text[0] != 0 && text[1] != 0 && text[0] < 0xfe {
+	if err := textfile.Check(text); err != nil {
+		return nil, &ingest.Error{Reason: ingest.BadPush, Err: err}
+	}
+	if len(text) < 2 || text[0] < 0xfe {
 		return text, nil
 	}
 	size := len(text)/2*3 + 2*bytes.MinRead
