@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -181,25 +182,18 @@ func (o *Options) EnsureDefaults() {
 	if o.Clock == nil {
 		o.Clock = wallclock.New(nil)
 	}
-	setDefault(&o.Retention, 30*24*time.Hour)
-	setDefault(&o.OutOfOrderWindow, -1)
-	setDefault(&o.Slot, 2*time.Hour)
-	setDefault(&o.Grace, 10*time.Minute)
-	setDefault(&o.LateBytes, 96<<20)
-	setDefault(&o.ClosedBytes, 32<<20)
-	setDefault(&o.SealAfter, 3*time.Hour)
-	setDefault(&o.CheckpointBytes, 64<<20)
-	setDefault(&o.ReserveBytes, 256<<20)
-	setDefault(&o.CacheBytes, 64<<20)
-	setDefault(&o.SummaryBytes, 256<<20)
-	setDefault(&o.MaxExemplars, 100_000)
-}
-
-func setDefault[T comparable](p *T, v T) {
-	var zero T
-	if *p == zero {
-		*p = v
-	}
+	o.Retention = cmp.Or(o.Retention, 30*24*time.Hour)
+	o.OutOfOrderWindow = cmp.Or(o.OutOfOrderWindow, -1)
+	o.Slot = cmp.Or(o.Slot, 2*time.Hour)
+	o.Grace = cmp.Or(o.Grace, 10*time.Minute)
+	o.LateBytes = cmp.Or(o.LateBytes, 96<<20)
+	o.ClosedBytes = cmp.Or(o.ClosedBytes, 32<<20)
+	o.SealAfter = cmp.Or(o.SealAfter, 3*time.Hour)
+	o.CheckpointBytes = cmp.Or(o.CheckpointBytes, 64<<20)
+	o.ReserveBytes = cmp.Or(o.ReserveBytes, 256<<20)
+	o.CacheBytes = cmp.Or(o.CacheBytes, 64<<20)
+	o.SummaryBytes = cmp.Or(o.SummaryBytes, 256<<20)
+	o.MaxExemplars = cmp.Or(o.MaxExemplars, 100_000)
 }
 
 // Validate returns an error for invalid options.

@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -117,23 +118,16 @@ func (o *Options) EnsureDefaults() {
 	if o.Address == nil {
 		o.Address = func(placement.NodeID) (string, bool) { return "", false }
 	}
-	setDefault(&o.HeartbeatTimeout, time.Second)
-	setDefault(&o.ElectionTimeout, o.HeartbeatTimeout)
-	setDefault(&o.LeaderLease, o.HeartbeatTimeout*3/4)
-	setDefault(&o.CommitInterval, 250*time.Millisecond)
-	setDefault(&o.SnapshotInterval, 30*time.Second)
-	setDefault(&o.SnapshotEntries, 512)
-	setDefault(&o.TrailingEntries, 256)
-	setDefault(&o.MaxCommandBytes, 8<<20)
-	setDefault(&o.MaxSnapshotBytes, 136<<20)
-	setDefault(&o.MaxProposals, 256)
-}
-
-func setDefault[T comparable](p *T, v T) {
-	var zero T
-	if *p == zero {
-		*p = v
-	}
+	o.HeartbeatTimeout = cmp.Or(o.HeartbeatTimeout, time.Second)
+	o.ElectionTimeout = cmp.Or(o.ElectionTimeout, o.HeartbeatTimeout)
+	o.LeaderLease = cmp.Or(o.LeaderLease, o.HeartbeatTimeout*3/4)
+	o.CommitInterval = cmp.Or(o.CommitInterval, 250*time.Millisecond)
+	o.SnapshotInterval = cmp.Or(o.SnapshotInterval, 30*time.Second)
+	o.SnapshotEntries = cmp.Or(o.SnapshotEntries, 512)
+	o.TrailingEntries = cmp.Or(o.TrailingEntries, 256)
+	o.MaxCommandBytes = cmp.Or(o.MaxCommandBytes, 8<<20)
+	o.MaxSnapshotBytes = cmp.Or(o.MaxSnapshotBytes, 136<<20)
+	o.MaxProposals = cmp.Or(o.MaxProposals, 256)
 }
 
 // Validate returns an error for an invalid option.

@@ -1,6 +1,7 @@
 package limit
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 )
@@ -58,33 +59,27 @@ type Options struct {
 // EnsureDefaults replaces zero values. A request first needs memory for its body and the decompressed data, then for that
 // data and the columns. The defaults of both sizes ensure that a request within the limits always fits.
 func (o *Options) EnsureDefaults() {
-	setDefault(&o.InFlightBytes, 512<<20)
-	setDefault(&o.RequestBytes, o.InFlightBytes)
+	o.InFlightBytes = cmp.Or(o.InFlightBytes, 512<<20)
+	o.RequestBytes = cmp.Or(o.RequestBytes, o.InFlightBytes)
 	if o.RequestBytes > 0 {
-		setDefault(&o.BodyBytes, min(max(o.RequestBytes/4, 1), 32<<20))
-		setDefault(&o.DecodedBytes, min(max((o.RequestBytes-min(o.RequestBytes/4, spareBytes))/2, 1), 128<<20))
+		o.BodyBytes = cmp.Or(o.BodyBytes, min(max(o.RequestBytes/4, 1), 32<<20))
+		o.DecodedBytes = cmp.Or(o.DecodedBytes, min(max((o.RequestBytes-min(o.RequestBytes/4, spareBytes))/2, 1), 128<<20))
 	}
-	setDefault(&o.BodyBytes, 32<<20)
-	setDefault(&o.DecodedBytes, 128<<20)
-	setDefault(&o.ImportBytes, 16<<30)
-	setDefault(&o.BodyTime, 30*time.Second)
-	setDefault(&o.LabelsPerSeries, 128)
-	setDefault(&o.LabelNameBytes, 1<<10)
-	setDefault(&o.LabelValueBytes, 8<<10)
-	setDefault(&o.HistogramBuckets, 10_000)
+	o.BodyBytes = cmp.Or(o.BodyBytes, 32<<20)
+	o.DecodedBytes = cmp.Or(o.DecodedBytes, 128<<20)
+	o.ImportBytes = cmp.Or(o.ImportBytes, 16<<30)
+	o.BodyTime = cmp.Or(o.BodyTime, 30*time.Second)
+	o.LabelsPerSeries = cmp.Or(o.LabelsPerSeries, 128)
+	o.LabelNameBytes = cmp.Or(o.LabelNameBytes, 1<<10)
+	o.LabelValueBytes = cmp.Or(o.LabelValueBytes, 8<<10)
+	o.HistogramBuckets = cmp.Or(o.HistogramBuckets, 10_000)
 	o.HistogramBuckets = min(o.HistogramBuckets, maxBuckets)
-	setDefault(&o.ActiveSeries, 5_000_000)
-	setDefault(&o.NewSeriesPerSecond, 100_000)
-	setDefault(&o.NewSeriesBurst, 2_000_000)
-	setDefault(&o.ExemplarsPerRequest, 20_000)
-	setDefault(&o.MetadataPerRequest, 20_000)
-	setDefault(&o.MetadataBytes, 8<<10)
-}
-
-func setDefault[T int | int64 | time.Duration](p *T, v T) {
-	if *p == 0 {
-		*p = v
-	}
+	o.ActiveSeries = cmp.Or(o.ActiveSeries, 5_000_000)
+	o.NewSeriesPerSecond = cmp.Or(o.NewSeriesPerSecond, 100_000)
+	o.NewSeriesBurst = cmp.Or(o.NewSeriesBurst, 2_000_000)
+	o.ExemplarsPerRequest = cmp.Or(o.ExemplarsPerRequest, 20_000)
+	o.MetadataPerRequest = cmp.Or(o.MetadataPerRequest, 20_000)
+	o.MetadataBytes = cmp.Or(o.MetadataBytes, 8<<10)
 }
 
 // maxBody is the maximum value for the sizes of bodies: positions in them are 31-bit numbers.

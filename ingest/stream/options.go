@@ -1,6 +1,7 @@
 package stream
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -58,11 +59,11 @@ type Options struct {
 // EnsureDefaults replaces zero values.
 func (o *Options) EnsureDefaults() {
 	ensureBeats(&o.Beats)
-	setDefault(&o.MaxRefs, maxRefs)
-	setDefault(&o.MaxFrames, 4096)
-	setDefault(&o.MaxBytes, 64<<20)
-	setDefault(&o.Timeout, 10*time.Second)
-	setDefault(&o.OpenTimeout, 3*time.Second)
+	o.MaxRefs = cmp.Or(o.MaxRefs, maxRefs)
+	o.MaxFrames = cmp.Or(o.MaxFrames, 4096)
+	o.MaxBytes = cmp.Or(o.MaxBytes, 64<<20)
+	o.Timeout = cmp.Or(o.Timeout, 10*time.Second)
+	o.OpenTimeout = cmp.Or(o.OpenTimeout, 3*time.Second)
 	if o.Compact == nil {
 		o.Compact = func() bool { return false }
 	}
@@ -114,9 +115,9 @@ type ReceiverOptions struct {
 
 // EnsureDefaults replaces zero values.
 func (o *ReceiverOptions) EnsureDefaults() {
-	setDefault(&o.MaxRefs, maxRefs)
-	setDefault(&o.MaxStreams, 16)
-	setDefault(&o.InFlightBytes, 32<<20)
+	o.MaxRefs = cmp.Or(o.MaxRefs, maxRefs)
+	o.MaxStreams = cmp.Or(o.MaxStreams, 16)
+	o.InFlightBytes = cmp.Or(o.InFlightBytes, 32<<20)
 	ensureBeats(&o.Beats)
 	if o.Stale == nil {
 		o.Stale = func(uint64) bool { return false }
@@ -142,12 +143,5 @@ func (o *ReceiverOptions) Validate() error {
 func ensureBeats(b **Beats) {
 	if *b == nil {
 		*b = NewBeats(func() uint64 { return 0 }, func(placement.NodeID) bool { return false })
-	}
-}
-
-func setDefault[T comparable](v *T, to T) {
-	var zero T
-	if *v == zero {
-		*v = to
 	}
 }

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -131,13 +132,13 @@ type Admin struct {
 
 // EnsureDefaults replaces zero values.
 func (o *Options) EnsureDefaults() {
-	setDefault(&o.LookbackDelta, 5*time.Minute)
-	setDefault(&o.MaxSelectors, 1000)
-	setDefault(&o.MaxReadBytes, 32<<20)
-	setDefault(&o.MaxReadSelectors, 10_000)
-	setDefault(&o.MaxReadSamples, 50_000_000)
-	setDefault(&o.MaxReadFrameBytes, 1<<20)
-	setDefault(&o.MaxReads, 10)
+	o.LookbackDelta = cmp.Or(o.LookbackDelta, 5*time.Minute)
+	o.MaxSelectors = cmp.Or(o.MaxSelectors, 1000)
+	o.MaxReadBytes = cmp.Or(o.MaxReadBytes, 32<<20)
+	o.MaxReadSelectors = cmp.Or(o.MaxReadSelectors, 10_000)
+	o.MaxReadSamples = cmp.Or(o.MaxReadSamples, 50_000_000)
+	o.MaxReadFrameBytes = cmp.Or(o.MaxReadFrameBytes, 1<<20)
+	o.MaxReads = cmp.Or(o.MaxReads, 10)
 	if o.Admin.Shutdown == nil {
 		o.Admin.Shutdown = context.Background()
 	}
@@ -149,13 +150,6 @@ func (o *Options) EnsureDefaults() {
 	}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
-	}
-}
-
-func setDefault[T comparable](p *T, v T) {
-	var zero T
-	if *p == zero {
-		*p = v
 	}
 }
 

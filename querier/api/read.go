@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/golang/snappy"
+	"github.com/klauspost/compress/s2"
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/prompb"
 	"github.com/prometheus/prometheus/tsdb/chunkenc"
@@ -82,12 +82,12 @@ func (a *API) readSamples(ctx context.Context, w http.ResponseWriter, queries []
 	if err != nil {
 		return err
 	}
-	if snappy.MaxEncodedLen(len(plain)) < 0 {
+	if s2.MaxEncodedLen(len(plain)) < 0 {
 		return failf(badData, "a response of %d bytes is too large for snappy; request STREAMED_XOR_CHUNKS", len(plain))
 	}
 	w.Header().Set("Content-Type", "application/x-protobuf")
 	w.Header().Set("Content-Encoding", "snappy")
-	for part := range slices.Chunk(snappy.Encode(nil, plain), spillBytes) {
+	for part := range slices.Chunk(s2.EncodeSnappy(nil, plain), spillBytes) {
 		if _, err := w.Write(part); err != nil {
 			a.metrics.dropped.Inc()
 			break

@@ -7,7 +7,7 @@ import (
 	"io"
 	"net/http"
 
-	"github.com/golang/snappy"
+	"github.com/klauspost/compress/snappy"
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/prompb"
 	promstorage "github.com/prometheus/prometheus/storage"
@@ -36,7 +36,7 @@ func readBody(r *http.Request) ([]byte, error) {
 func decodeRead(account *querier.Account, compressed []byte, limits readLimits) (*prompb.ReadRequest, error) {
 	n, err := snappy.DecodedLen(compressed)
 	if err != nil {
-		return nil, fail(badData, err)
+		return nil, failf(badData, "decompress snappy: %w", err)
 	}
 	if n > limits.bytes {
 		return nil, failf(badData, "snappy: decoded length %d exceeds limit %d", n, limits.bytes)
@@ -47,7 +47,7 @@ func decodeRead(account *querier.Account, compressed []byte, limits readLimits) 
 	}
 	plain, err := snappy.Decode(nil, compressed)
 	if err != nil {
-		return nil, fail(badData, err)
+		return nil, failf(badData, "decompress snappy: %w", err)
 	}
 	if err := checkSelectors(plain, limits.selectors); err != nil {
 		return nil, fail(badData, err)

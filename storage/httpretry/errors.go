@@ -86,7 +86,7 @@ func (e statusError) Unwrap() error { return e.error }
 
 // WithStatus marks an error with the response that has caused it. The header may be nil.
 func WithStatus(err error, status int, header http.Header) error {
-	return statusError{error: err, status: status, retryAfter: parseRetryAfter(header.Get("Retry-After"), time.Now())}
+	return statusError{error: err, status: status, retryAfter: min(ParseRetryAfter(header.Get("Retry-After"), time.Now()), maxRetryAfter)}
 }
 
 // Status returns the status of the response that has caused an error, or 0 if there was none.
@@ -95,15 +95,15 @@ func Status(err error) int {
 	return refusal.status
 }
 
-// parseRetryAfter reads a number of seconds, or a date. It returns 0 for anything else.
-func parseRetryAfter(text string, now time.Time) time.Duration {
-	var delay time.Duration
-	if seconds, err := strconv.ParseUint(text, 10, 32); err == nil {
-		delay = time.Duration(seconds) * time.Second
-	} else if date, err := http.ParseTime(text); err == nil {
-		delay = max(date.Sub(now), 0)
+// ParseRetryAfter returns the delay that a Retry-After header asks for, in seconds or as a date, and 0 if it is invalid.
+func ParseRetryAfter(text string, now time.Time) time.Duration {
+	if seconds, err := strconv.ParseUint(text, 10, 32); err == nil || errors.Is(err, strconv.ErrRange) {
+		return time.Duration(seconds) * time.Second
 	}
-	return min(delay, maxRetryAfter)
+	if date, err := http.ParseTime(text); err == nil {
+		return max(date.Sub(now), 0)
+	}
+	return 0
 }
 
 type permanentError struct{ error }

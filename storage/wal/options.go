@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -123,19 +124,12 @@ type CheckpointInfo struct {
 
 // EnsureDefaults replaces zero values.
 func (o *Options) EnsureDefaults() {
-	setDefault(&o.Interval, 100*time.Millisecond)
-	setDefault(&o.SegmentBytes, 64<<20)
-	setDefault(&o.FirstSegment, 1)
-	setDefault(&o.MaxRecordBytes, maxPayload)
-	setDefault(&o.BufferBytes, 16<<20)
-	setDefault(&o.StallTimeout, 10*time.Second)
-}
-
-func setDefault[T comparable](p *T, v T) {
-	var zero T
-	if *p == zero {
-		*p = v
-	}
+	o.Interval = cmp.Or(o.Interval, 100*time.Millisecond)
+	o.SegmentBytes = cmp.Or(o.SegmentBytes, 64<<20)
+	o.FirstSegment = cmp.Or(o.FirstSegment, 1)
+	o.MaxRecordBytes = cmp.Or(o.MaxRecordBytes, maxPayload)
+	o.BufferBytes = cmp.Or(o.BufferBytes, 16<<20)
+	o.StallTimeout = cmp.Or(o.StallTimeout, 10*time.Second)
 }
 
 // Validate returns an error for invalid options.

@@ -2,6 +2,8 @@ package compare
 
 import (
 	"encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
 	"errors"
 	"fmt"
 	"io"
@@ -76,34 +78,34 @@ type envelope struct {
 
 // decoder reads a response one element at a time, so that it never holds the whole text.
 type decoder struct {
-	json *json.Decoder
+	json *jsontext.Decoder
 	body *io.LimitedReader
 }
 
 // decodeResponse reads a response, and calls data when the decoder is at the value of that field.
 func decodeResponse(body io.Reader, data func(*decoder) error) (envelope, error) {
 	d := &decoder{body: &io.LimitedReader{R: body, N: maxElementBytes}}
-	d.json = json.NewDecoder(d.body)
+	d.json = jsontext.NewDecoder(d.body, lenient)
 
 	var e envelope
 	hasData := false
 	err := d.object(func(field string) error {
 		switch field {
 		case "status":
-			return d.json.Decode(&e.status)
+			return d.value(&e.status)
 		case "warnings":
-			return d.json.Decode(&e.warnings)
+			return d.value(&e.warnings)
 		case "coverage":
-			return d.json.Decode(&e.coverage)
+			return d.value(&e.coverage)
 		case "infos":
-			return d.json.Decode(&e.infos)
+			return d.value(&e.infos)
 		case "isPartial":
-			return d.json.Decode(&e.partial)
+			return d.value(&e.partial)
 		case "data":
 			hasData = true
 			return data(d)
 		}
-		return d.skip()
+		return d.json.SkipValue()
 	})
 	switch {
 	case err != nil && d.body.N == 0:
@@ -116,44 +118,46 @@ func decodeResponse(body io.Reader, data func(*decoder) error) (envelope, error)
 	return e, nil
 }
 
-func (d *decoder) skip() error { return d.json.Decode(new(json.RawMessage)) }
+// lenient accepts what Prometheus' own client does, such as names in any case.
+var lenient = jsonv2.JoinOptions(json.DefaultOptionsV1(), json.ReportErrorsWithLegacySemantics(false))
+
+func (d *decoder) value(v any) error { return jsonv2.UnmarshalDecode(d.json, v) }
 
 // object calls field for each field of an object. field must consume the value.
 func (d *decoder) object(field func(name string) error) error {
-	return d.composite('{', func() error {
-		key, err := d.json.Token()
+	return d.composite('{', '}', func() error {
+		key, err := d.json.ReadToken()
 		if err != nil {
 			return err
 		}
-		name, _ := key.(string)
-		return field(name)
+		return field(key.String())
 	})
 }
 
 // array calls element for each element of an array, and gives each its own allowance of bytes. element must consume it.
 func (d *decoder) array(element func() error) error {
-	return d.composite('[', func() error {
+	return d.composite('[', ']', func() error {
 		d.body.N = maxElementBytes
 		return element()
 	})
 }
 
 // composite reads an object or an array. null counts as an empty one.
-func (d *decoder) composite(open json.Delim, member func() error) error {
-	token, err := d.json.Token()
-	if err != nil || token == nil {
+func (d *decoder) composite(open, end jsontext.Kind, member func() error) error {
+	token, err := d.json.ReadToken()
+	if err != nil || token.Kind() == jsontext.KindNull {
 		return err
 	}
-	if token != open {
-		return fmt.Errorf("the response has %.40q in place of %q", fmt.Sprint(token), open)
+	if token.Kind() != open {
+		return fmt.Errorf("the response has %.40q in place of %q", token, open)
 	}
 
-	for d.json.More() {
+	for d.json.PeekKind() != end {
 		if err := member(); err != nil {
 			return err
 		}
 	}
-	_, err = d.json.Token() // This fails if the response is cut off before the closing delimiter.
+	_, err = d.json.ReadToken()
 	return err
 }
 
@@ -161,7 +165,7 @@ func (d *decoder) composite(open json.Delim, member func() error) error {
 func (d *decoder) texts(visit func(string) error) error {
 	return d.array(func() error {
 		var text string
-		if err := d.json.Decode(&text); err != nil {
+		if err := d.value(&text); err != nil {
 			return err
 		}
 		return visit(text)
@@ -174,7 +178,7 @@ func (d *decoder) result() ([]resultSeries, error) {
 	size := 0
 	err := d.object(func(field string) error {
 		if field != "result" {
-			return d.skip()
+			return d.json.SkipValue()
 		}
 		return d.array(func() error {
 			s, err := d.series()
@@ -204,7 +208,7 @@ func (d *decoder) series() (resultSeries, error) {
 		Histogram  *model.SampleHistogramPair
 		Histograms []model.SampleHistogramPair
 	}
-	if err := d.json.Decode(&element); err != nil {
+	if err := d.value(&element); err != nil {
 		return resultSeries{}, err
 	}
 	if element.Value != nil {

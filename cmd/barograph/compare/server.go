@@ -2,7 +2,6 @@ package compare
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -114,7 +113,7 @@ func (s *server) allowed(over span) span {
 // checkIsBarograph fails for any other server, as when the two URLs are swapped.
 func (s *server) checkIsBarograph(ctx context.Context) error {
 	var user struct{}
-	_, err := s.call(ctx, request{http.MethodGet, "status/user", url.Values{}}, func(d *decoder) error { return d.json.Decode(&user) })
+	_, err := s.call(ctx, request{http.MethodGet, "status/user", url.Values{}}, func(d *decoder) error { return d.value(&user) })
 	if errors.Is(err, errRefused) {
 		return fmt.Errorf("%s is not a Barograph node; --url names Barograph, and the argument the source", s.URL)
 	}
@@ -132,7 +131,7 @@ func (s *server) reach(over span) span {
 // externalLabels returns the external labels in the server's configuration. Many servers do not show it, which is no error.
 func (s *server) externalLabels(ctx context.Context) labels.Labels {
 	var status struct{ YAML string }
-	_, err := s.call(ctx, request{http.MethodGet, "status/config", url.Values{}}, func(d *decoder) error { return d.json.Decode(&status) })
+	_, err := s.call(ctx, request{http.MethodGet, "status/config", url.Values{}}, func(d *decoder) error { return d.value(&status) })
 
 	var config struct {
 		Global struct {
@@ -304,18 +303,10 @@ func (s *server) attempt(ctx context.Context, r request, data func(*decoder) err
 		return e, err
 	case body.err != nil:
 		return e, connectionError(ctx, body.err)
-	case isTruncated(err):
+	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		return e, connectionError(ctx, io.ErrUnexpectedEOF)
 	}
 	return e, fmt.Errorf("read the response: %w", err)
-}
-
-// isTruncated reports whether a JSON decoder has reached the end of its input too early. Its methods say that in different ways.
-func isTruncated(err error) bool {
-	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
-		return strings.Contains(syntax.Error(), "unexpected end")
-	}
-	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 }
 
 func (s *server) newRequest(ctx context.Context, r request) (*http.Request, error) {

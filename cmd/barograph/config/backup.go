@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -89,7 +90,7 @@ func (f *File) readBackup() error {
 	if b == nil {
 		return nil
 	}
-	setDefault(&b.Every, defaultBackupInterval)
+	b.Every = cmp.Or(b.Every, defaultBackupInterval)
 	for _, file := range b.files() {
 		if *file.path != "" && !filepath.IsAbs(*file.path) {
 			*file.path = filepath.Join(f.own.dir, *file.path)

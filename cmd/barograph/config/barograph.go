@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -292,31 +293,24 @@ type Web struct {
 	DrainTimeout Duration `yaml:"drain_timeout"`
 }
 
-func setDefault[T comparable](p *T, v T) {
-	var zero T
-	if *p == zero {
-		*p = v
-	}
-}
-
 // ensureDefaults replaces the zero values that the node itself acts upon. scrapeInterval is the one that the file sets, or 0.
 func (b *Barograph) ensureDefaults(scrapeInterval Duration) {
-	setDefault(&b.Retention.Time, DefaultRetention)
+	b.Retention.Time = cmp.Or(b.Retention.Time, DefaultRetention)
 
 	enabled := true
-	setDefault(&b.SelfScrape.Enabled, &enabled)
-	setDefault(&b.SelfScrape.Interval, scrapeInterval)
-	setDefault(&b.SelfScrape.Interval, Duration(15*time.Second))
+	b.SelfScrape.Enabled = cmp.Or(b.SelfScrape.Enabled, &enabled)
+	b.SelfScrape.Interval = cmp.Or(b.SelfScrape.Interval, scrapeInterval)
+	b.SelfScrape.Interval = cmp.Or(b.SelfScrape.Interval, Duration(15*time.Second))
 
-	setDefault(&b.Push.Interval, min(scrapeInterval, maxPushInterval))
-	setDefault(&b.Push.Interval, Duration(time.Minute))
+	b.Push.Interval = cmp.Or(b.Push.Interval, min(scrapeInterval, maxPushInterval))
+	b.Push.Interval = cmp.Or(b.Push.Interval, Duration(time.Minute))
 
 	w := &b.Web
-	setDefault(&w.MaxConnections, 16384)
-	setDefault(&w.HeaderTimeout, Duration(10*time.Second))
-	setDefault(&w.BodyTimeout, Duration(30*time.Second))
-	setDefault(&w.IdleTimeout, Duration(5*time.Minute))
-	setDefault(&w.DrainTimeout, Duration(10*time.Second))
+	w.MaxConnections = cmp.Or(w.MaxConnections, 16384)
+	w.HeaderTimeout = cmp.Or(w.HeaderTimeout, Duration(10*time.Second))
+	w.BodyTimeout = cmp.Or(w.BodyTimeout, Duration(30*time.Second))
+	w.IdleTimeout = cmp.Or(w.IdleTimeout, Duration(5*time.Minute))
+	w.DrainTimeout = cmp.Or(w.DrainTimeout, Duration(10*time.Second))
 }
 
 // Validate returns an error for each invalid key.

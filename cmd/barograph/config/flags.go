@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/url"
@@ -289,8 +290,8 @@ func (c *Flags) EnsureDefaults() error {
 		c.Name = name
 	}
 	c.AutoReload = c.AutoReload || c.Feature("auto-reload-config")
-	setDefault(&c.Storage.Path, "./data")
-	setDefault(&c.Storage.WALSync, "batch")
+	c.Storage.Path = cmp.Or(c.Storage.Path, "./data")
+	c.Storage.WALSync = cmp.Or(c.Storage.WALSync, "batch")
 	if len(c.Web.ListenAddresses) == 0 {
 		c.Web.ListenAddresses = []string{":11013"}
 	}
@@ -299,7 +300,7 @@ func (c *Flags) EnsureDefaults() error {
 	c.OTLPAddresses = slices.DeleteFunc(slices.Clone(c.OTLPAddresses), func(a string) bool { return a == "" })
 	c.Cluster.Join = split(c.Cluster.Join)
 	if u, err := url.Parse(c.Web.ExternalURL); err == nil {
-		setDefault(&c.Web.RoutePrefix, u.Path)
+		c.Web.RoutePrefix = cmp.Or(c.Web.RoutePrefix, u.Path)
 	}
 	c.Web.RoutePrefix = "/" + strings.Trim(c.Web.RoutePrefix, "/")
 	return nil

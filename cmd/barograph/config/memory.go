@@ -51,16 +51,16 @@ const unlimited = 1 << 62
 
 // LimitQueries sets the memory limits of queries that are not set.
 func (m Memory) LimitQueries(o *querier.Options) {
-	setDefault(&o.CacheBytes, m.share(32, baseResultCache)+m.surplus()/4) // The cache has a size even if the memory is unknown.
-	setDefault(&o.CopyBytes, m.share(16, 256<<20))
+	o.CacheBytes = cmp.Or(o.CacheBytes, m.share(32, baseResultCache)+m.surplus()/4) // The cache has a size even if the memory is unknown.
+	o.CopyBytes = cmp.Or(o.CopyBytes, m.share(16, 256<<20))
 	if m == 0 {
 		return
 	}
-	setDefault(&o.MaxBytes, m.share(4, unlimited))
+	o.MaxBytes = cmp.Or(o.MaxBytes, m.share(4, unlimited))
 	if o.MaxBytes > 0 {
-		setDefault(&o.MaxQueryBytes, o.MaxBytes/2)
+		o.MaxQueryBytes = cmp.Or(o.MaxQueryBytes, o.MaxBytes/2)
 	}
-	setDefault(&o.MaxMemory, m.MaxHeap(0))
+	o.MaxMemory = cmp.Or(o.MaxMemory, m.MaxHeap(0))
 }
 
 // SummaryBytes returns the memory for the summaries of long windows: an eighth of that for all queries, or of its default if queries
@@ -109,7 +109,9 @@ func (m Memory) LimitWrites(o *limit.Options) {
 func (m Memory) RequestBytes() int64 { return max(m.share(16, 512<<20), 16<<20) }
 
 // LimitHA sets the memory for requests of HA replicas that are not elected, if it is not set.
-func (m Memory) LimitHA(s *dedup.Settings) { setDefault(&s.KeepBytes, m.share(32, 256<<20)) }
+func (m Memory) LimitHA(s *dedup.Settings) {
+	s.KeepBytes = cmp.Or(s.KeepBytes, m.share(32, 256<<20))
+}
 
 // LimitStorage sets the memory of the storage's series, caches and buffer for late samples. The storage has two caches of
 // CacheBytes, for tables and for decoded rows of the index, so that a large node gives them a thirty-second together.

@@ -8,7 +8,7 @@ import (
 	"hash/crc32"
 	"testing"
 
-	"github.com/golang/snappy"
+	"github.com/klauspost/compress/snappy"
 	"github.com/stretchr/testify/require"
 )
 

@@ -1,6 +1,7 @@
 package job
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -57,31 +58,23 @@ func escapingFor(s model.ValidationScheme) string {
 	return model.AllowUTF8
 }
 
-// orElse sets a to b if it is the zero value.
-func orElse[T comparable](a *T, b T) {
-	var zero T
-	if *a == zero {
-		*a = b
-	}
-}
-
 // inherit fills in missing values.
 func (c *Config) inherit(d *Defaults) {
 	c.node = d.Node
-	orElse(&c.ScrapeInterval, model.Duration(d.ScrapeInterval))
-	orElse(&c.ScrapeTimeout, min(model.Duration(d.ScrapeTimeout), c.ScrapeInterval))
-	orElse(&c.BodySizeLimit, d.BodySizeLimit)
-	orElse(&c.SampleLimit, d.SampleLimit)
-	orElse(&c.TargetLimit, d.TargetLimit)
-	orElse(&c.LabelLimit, d.LabelLimit)
-	orElse(&c.LabelNameLengthLimit, d.LabelNameLengthLimit)
-	orElse(&c.LabelValueLengthLimit, d.LabelValueLengthLimit)
-	orElse(&c.KeepDroppedTargets, d.KeepDroppedTargets)
-	orElse(&c.ScrapeFailureLogFile, d.ScrapeFailureLogFile)
-	orElse(&c.ScrapeNativeHistograms, &d.ScrapeNativeHistograms)
-	orElse(&c.ConvertClassicHistogramsToNHCB, &d.ConvertClassicHistogramsToNHCB)
-	orElse(&c.AlwaysScrapeClassicHistograms, &d.AlwaysScrapeClassicHistograms)
-	orElse(&c.ExtraScrapeMetrics, &d.ExtraScrapeMetrics)
+	c.ScrapeInterval = cmp.Or(c.ScrapeInterval, model.Duration(d.ScrapeInterval))
+	c.ScrapeTimeout = cmp.Or(c.ScrapeTimeout, min(model.Duration(d.ScrapeTimeout), c.ScrapeInterval))
+	c.BodySizeLimit = cmp.Or(c.BodySizeLimit, d.BodySizeLimit)
+	c.SampleLimit = cmp.Or(c.SampleLimit, d.SampleLimit)
+	c.TargetLimit = cmp.Or(c.TargetLimit, d.TargetLimit)
+	c.LabelLimit = cmp.Or(c.LabelLimit, d.LabelLimit)
+	c.LabelNameLengthLimit = cmp.Or(c.LabelNameLengthLimit, d.LabelNameLengthLimit)
+	c.LabelValueLengthLimit = cmp.Or(c.LabelValueLengthLimit, d.LabelValueLengthLimit)
+	c.KeepDroppedTargets = cmp.Or(c.KeepDroppedTargets, d.KeepDroppedTargets)
+	c.ScrapeFailureLogFile = cmp.Or(c.ScrapeFailureLogFile, d.ScrapeFailureLogFile)
+	c.ScrapeNativeHistograms = cmp.Or(c.ScrapeNativeHistograms, &d.ScrapeNativeHistograms)
+	c.ConvertClassicHistogramsToNHCB = cmp.Or(c.ConvertClassicHistogramsToNHCB, &d.ConvertClassicHistogramsToNHCB)
+	c.AlwaysScrapeClassicHistograms = cmp.Or(c.AlwaysScrapeClassicHistograms, &d.AlwaysScrapeClassicHistograms)
+	c.ExtraScrapeMetrics = cmp.Or(c.ExtraScrapeMetrics, &d.ExtraScrapeMetrics)
 	if c.ScrapeProtocols == nil {
 		switch {
 		case d.ScrapeProtocols != nil:
@@ -94,9 +87,9 @@ func (c *Config) inherit(d *Defaults) {
 	}
 	if c.MetricNameValidationScheme == model.UnsetValidation {
 		c.MetricNameValidationScheme = d.MetricNameValidationScheme
-		orElse(&c.MetricNameEscapingScheme, d.MetricNameEscapingScheme)
+		c.MetricNameEscapingScheme = cmp.Or(c.MetricNameEscapingScheme, d.MetricNameEscapingScheme)
 	}
-	orElse(&c.MetricNameEscapingScheme, escapingFor(c.MetricNameValidationScheme))
+	c.MetricNameEscapingScheme = cmp.Or(c.MetricNameEscapingScheme, escapingFor(c.MetricNameValidationScheme))
 }
 
 // keyError is an error in the value of a key, or in one of its entries.

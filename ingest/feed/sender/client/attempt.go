@@ -19,6 +19,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/remotewrite"
 	"github.com/barograph-db/barograph/storage/backoff"
 	"github.com/barograph-db/barograph/storage/excerpt"
+	"github.com/barograph-db/barograph/storage/httpretry"
 )
 
 const (
@@ -194,11 +195,5 @@ func (r response) written(req *request) (n int, counted bool) {
 
 // retryAfter returns the delay of a Retry-After header, which has seconds or a date. It is 0 if the header is invalid.
 func retryAfter(header string, now time.Time) time.Duration {
-	if seconds, err := strconv.ParseUint(header, 10, 32); err == nil || errors.Is(err, strconv.ErrRange) {
-		return min(time.Duration(seconds)*time.Second, maxRetryAfter)
-	}
-	if t, err := http.ParseTime(header); err == nil {
-		return min(max(t.Sub(now), 0), maxRetryAfter)
-	}
-	return 0
+	return min(httpretry.ParseRetryAfter(header, now), maxRetryAfter)
 }
