@@ -353,11 +353,11 @@ func (s *server) metrics(ctx context.Context) (map[string]float64, error) {
 	all := map[string]float64{}
 	for line := range strings.Lines(string(body)) {
 		line = strings.TrimSpace(line)
-		at := strings.LastIndexByte(line, ' ')
-		if at < 0 || line[0] == '#' {
+		name, value, found := strings.CutLast(line, " ")
+		if !found || line[0] == '#' {
 			continue
 		}
-		if all[line[:at]], err = strconv.ParseFloat(line[at+1:], 64); err != nil {
+		if all[name], err = strconv.ParseFloat(value, 64); err != nil {
 			return nil, fmt.Errorf("read metrics: %w", err)
 		}
 	}

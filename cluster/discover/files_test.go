@@ -10,7 +10,6 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/prometheus/prometheus/discovery"
@@ -134,8 +133,7 @@ func TestFileErrors(t *testing.T) {
 		}
 		// poll returns the last update until after the next poll, and the errors.
 		poll := func() (update string, errs []FileError) {
-			time.Sleep(pollTargets)
-			synctest.Wait()
+			synctest.Sleep(pollTargets)
 			update = "none"
 			for len(updates) > 0 {
 				update = describe(<-updates)

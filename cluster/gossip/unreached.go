@@ -44,8 +44,8 @@ func lastReason(err error) string {
 	if strings.Contains(text, "msgType") {
 		return "it speaks another protocol"
 	}
-	if i := strings.LastIndex(text, ": "); i >= 0 {
-		text = text[i+2:]
+	if _, cause, found := strings.CutLast(text, ": "); found {
+		text = cause
 	}
 	return strings.TrimSpace(text)
 }

@@ -228,8 +228,7 @@ func TestIdle(t *testing.T) {
 			time.Sleep(48 * time.Second) // Shorter than Idle.
 		}
 		bytes := value(a.metrics.sent) + value(a.metrics.received)
-		time.Sleep(time.Hour)
-		synctest.Wait()
+		synctest.Sleep(time.Hour)
 		require.Equal(t, 0, value(a.metrics.links[dialling][Interactive]))
 		require.Equal(t, 0, value(b.metrics.links[accepting][Interactive]))
 		require.Equal(t, 2, value(a.metrics.dials))

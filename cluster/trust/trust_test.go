@@ -168,8 +168,7 @@ func TestExpiryIsTold(t *testing.T) {
 		ended := make(chan struct{})
 		go func() { s.Run(ctx); close(ended) }()
 		sleep := func(days int) string {
-			time.Sleep(time.Duration(days) * 24 * time.Hour)
-			synctest.Wait()
+			synctest.Sleep(time.Duration(days) * 24 * time.Hour)
 			return said.take()
 		}
 		require.Empty(t, sleep(23), "more than a fifth of its 30 days is left")

@@ -54,8 +54,8 @@ func (t *target) parseURL() (*url.URL, *url.Userinfo, error) {
 		} else if text != "" && text == os.Getenv(envURL) {
 			source = envURL
 		}
-		if at := strings.LastIndex(text, "@"); at >= 0 {
-			text = "<secret>" + text[at:]
+		if _, host, found := strings.CutLast(text, "@"); found {
+			text = "<secret>@" + host
 		}
 		return nil, nil, fmt.Errorf("%s: %q is not the address of a server (like %s)", source, text, example)
 	}

@@ -170,8 +170,7 @@ func (c *nodes) run(line string) string {
 	f := strings.Fields(line)
 	at, err := time.ParseDuration(f[0])
 	require.NoError(c.t, err, line)
-	time.Sleep(time.Until(c.begin.Add(at)))
-	synctest.Wait()
+	synctest.Sleep(time.Until(c.begin.Add(at)))
 	switch f[1] {
 	case "quorum":
 		c.mu.Lock()

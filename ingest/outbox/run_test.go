@@ -126,8 +126,7 @@ func TestRunKeepsFramesInFlight(t *testing.T) {
 			defer cancel()
 			running.Go(func() { o.Run(ctx, peer(1), to) })
 			for _, last := range []error{errors.New("the peer is unavailable"), nil} {
-				time.Sleep(interval)
-				synctest.Wait()
+				synctest.Sleep(interval)
 				require.Len(t, sent, inFlight)
 				for range frames - 1 {
 					(<-sent)(nil, nil)

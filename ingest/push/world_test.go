@@ -263,8 +263,7 @@ func (w *world) metric(name string) (sum float64) {
 
 // after sleeps for d, and then until all goroutines wait.
 func (w *world) after(d time.Duration) {
-	time.Sleep(d)
-	synctest.Wait()
+	synctest.Sleep(d)
 }
 
 // show prints the series whose labels contain any of the texts, as SECONDS:VALUE from the beginning on. The value x is

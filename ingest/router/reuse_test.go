@@ -52,8 +52,7 @@ func TestReusedWrite(t *testing.T) {
 				clear(g.missed.held)
 
 				rejected, err := g.write(t, randomFrame(r, r.Int64N(1e6), refs))
-				time.Sleep(nodes * time.Second)
-				synctest.Wait()
+				synctest.Sleep(nodes * time.Second)
 				results := []any{rejected, err, g.missed.held}
 				for i := range nodes {
 					results = append(results, g.has(id(i)))

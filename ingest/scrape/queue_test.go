@@ -66,8 +66,7 @@ func (h *heldStore) answer(id int64, err error) {
 // expect checks which batches are being written once the queue has had time for a retry.
 func (h *heldStore) expect(ids ...int64) {
 	h.t.Helper()
-	time.Sleep(time.Second)
-	synctest.Wait()
+	synctest.Sleep(time.Second)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	require.Equal(h.t, ids, slices.Sorted(maps.Keys(h.writing)))

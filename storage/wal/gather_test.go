@@ -80,8 +80,7 @@ func TestNobodyWaits(t *testing.T) {
 		r := run(t, w)
 		pos, err := w.Append(1, []byte("definition"))
 		require.NoError(t, err)
-		time.Sleep(gatherTime)
-		synctest.Wait()
+		synctest.Sleep(gatherTime)
 		select {
 		case <-pos.batch.done:
 		default:

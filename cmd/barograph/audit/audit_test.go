@@ -211,8 +211,7 @@ func TestFloodIsSummarized(t *testing.T) {
 		require.Equal(t, 100, flood(ops, http.StatusServiceUnavailable), "these may have taken effect")
 		require.EqualValues(t, 180, testutil.ToFloat64(f.metrics.suppressed))
 
-		time.Sleep(interval)
-		synctest.Wait()
+		synctest.Sleep(interval)
 		require.Equal(t, record{"action": "suppressed", "user": "anonymous", "outcome": "denied", "status": 401.0, "requests": 180.0}, f.only())
 		require.Equal(t, maxUnsuccessful, flood(nil, http.StatusUnauthorized))
 		require.Equal(t, maxUnsuccessful, flood(nil, http.StatusServiceUnavailable))

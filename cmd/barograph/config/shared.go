@@ -206,10 +206,10 @@ func IsClassified(name string) bool {
 		if comparedSettings[name] != nil || reportedSettings[name] != "" || slices.Contains(localSettings, name) {
 			return true
 		}
-		dot := strings.LastIndexByte(name, '.')
-		if dot < 0 || strings.HasPrefix(name, "--") {
+		parent, _, found := strings.CutLast(name, ".")
+		if !found || strings.HasPrefix(name, "--") {
 			return false
 		}
-		name = name[:dot]
+		name = parent
 	}
 }

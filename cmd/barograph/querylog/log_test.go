@@ -113,8 +113,7 @@ func TestOpenIsRetried(t *testing.T) {
 		require.EqualValues(t, 1, testutil.ToFloat64(l.metrics.failed))
 
 		require.NoError(t, os.Mkdir(filepath.Dir(path), 0o700))
-		time.Sleep(retryInterval)
-		synctest.Wait()
+		synctest.Sleep(retryInterval)
 		require.NoError(t, l.Err())
 		add(t, l, "a")
 		require.Equal(t, []string{"a"}, queriesIn(t, path))

@@ -99,8 +99,7 @@ func (w *world) configure(rules expiry.Rules) {
 }
 
 func (w *world) pass(d time.Duration) {
-	time.Sleep(d)
-	synctest.Wait()
+	synctest.Sleep(d)
 }
 
 // kept returns for how many whole days the storage keeps the series of dev, or -1 if it expires none.

@@ -280,8 +280,7 @@ func (s *badDays) jump() {
 		s.restart()
 	}
 	_, _ = s.request(Request{})
-	time.Sleep(20 * time.Minute)
-	synctest.Wait()
+	synctest.Sleep(20 * time.Minute)
 	s.skew.Store(0)
 }
 

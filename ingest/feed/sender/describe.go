@@ -34,8 +34,9 @@ func (m *metadata) of(name string) *frame.Metadata {
 	if found := m.families[name]; found != nil {
 		return found
 	}
-	if i := strings.LastIndexByte(name, '_'); i >= 0 && slices.Contains([]string{"bucket", "count", "sum", "total", "created", "info", "gcount", "gsum"}, name[i+1:]) {
-		return m.families[name[:i]]
+	family, suffix, found := strings.CutLast(name, "_")
+	if found && slices.Contains([]string{"bucket", "count", "sum", "total", "created", "info", "gcount", "gsum"}, suffix) {
+		return m.families[family]
 	}
 	return nil
 }
