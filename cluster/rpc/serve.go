@@ -79,7 +79,9 @@ func (t *Transport) readHello(ctx context.Context, c *conn) (*hello, error) {
 	if err == nil {
 		return &h, t.answer(c, &h, why)
 	}
-	t.opts.Logger.Warn("Handshake with a node failed", "from", c.RemoteAddr(), "err", t.failed(accepting, err))
+	if ctx.Err() == nil { // Otherwise this node is stopping, and has closed the connection itself.
+		t.opts.Logger.Warn("Handshake with a node failed", "from", c.RemoteAddr(), "err", t.failed(accepting, err))
+	}
 	return nil, err
 }
 
