@@ -46,7 +46,7 @@ const (
 // bound on memory. A new endpoint needs a case in expansiveRequests, in commandRequests if it takes only flags and names, or in
 // crowdedReads if its response depends on what the node holds rather than on the request.
 func TestExpansiveRequests(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	testenv.NoRace(t)
 	random := rand.New(rand.NewPCG(*expansionSeed, 0))
 	commands, reads := commandRequests(), crowdedReads()

@@ -173,7 +173,7 @@ func TestProblemsEndWithTheNode(t *testing.T) {
 
 // A node reports failing scrapes, rules and alerts, and drops the problems once they are fixed.
 func TestProblemsOfSendersAndRules(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	var refuses atomic.Bool
 	refuses.Store(true)

@@ -124,7 +124,7 @@ func TestPrometheusRetentionAfterAnUpgrade(t *testing.T) {
 }
 
 func TestJoiningNodeTakesTheClustersRetention(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	cfg := testConfig(t, yearRetention)
 	cfg.Cluster = clusterOfOne("year")

@@ -159,7 +159,7 @@ func fakeAlertmanager(t *testing.T) (addr string, received chan string) {
 
 // An alert fires, reaches Alertmanager, and keeps firing over a reload and a restart.
 func TestRulesAlert(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	addr, received := fakeAlertmanager(t)
 	cfg := testConfig(t, ruleConfig+"alerting: {alertmanagers: [{static_configs: [{targets: ['"+addr+"']}]}]}\n")
@@ -299,7 +299,7 @@ func TestRuleAPI(t *testing.T) {
 
 // A single node that becomes part of a cluster keeps its rule groups and alerts.
 func TestRulesGoIntoCluster(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	cfg := testConfig(t, ruleConfig)
 	put(t, cfg, "alerts.rules", alertRules)
