@@ -153,7 +153,8 @@ func compare(t *testing.T, seed uint64) int {
 		PromoteResourceAttributes:    settings.PromoteResourceAttributes,
 		IgnoreResourceAttributes:     settings.IgnoreResourceAttributes,
 	}
-	warnings, err := prometheusremotewrite.NewPrometheusConverter(want).FromMetrics(t.Context(), request.Metrics(), prometheusremotewrite.Settings{
+	metrics := withUnknownSums(request.Metrics(), settings.ConvertHistogramsToNHCB)
+	warnings, err := prometheusremotewrite.NewPrometheusConverter(want).FromMetrics(t.Context(), metrics, prometheusremotewrite.Settings{
 		AddMetricSuffixes:                    settings.TranslationStrategy.ShouldAddSuffixes(),
 		AllowUTF8:                            !settings.TranslationStrategy.ShouldEscape(),
 		PromoteResourceAttributes:            prometheusremotewrite.NewPromoteResourceAttributes(cfg),
