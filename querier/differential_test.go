@@ -38,9 +38,6 @@ var (
 func dataSets(t *testing.T, long time.Duration, checkBounds func()) iter.Seq[uint64] {
 	return func(yield func(uint64) bool) {
 		begin, first := time.Now(), *differentialSeed
-		if testing.Short() {
-			long = 0
-		}
 		if first == 0 {
 			first = rand.Uint64()
 			t.Logf("first seed: %d", first)

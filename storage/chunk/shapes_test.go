@@ -26,9 +26,6 @@ var shapes = []func(rng *rand.Rand) float64{
 // Columns of all shapes, mixed at random and summed up or not, come back to the bit.
 func TestShapesAreExact(t *testing.T) {
 	columns := 50_000
-	if testing.Short() {
-		columns = 5_000
-	}
 	rng := rand.New(rand.NewPCG(1, 2))
 	var ts []int64
 	var vs, got []float64

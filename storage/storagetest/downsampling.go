@@ -45,10 +45,7 @@ type Downsampling interface {
 // RunDownsampling compares a store that keeps old days as windows with the oracle, by random operations over months. The arguments are
 // those of Run.
 func RunDownsampling(t *testing.T, open func(t *testing.T, dir string) Downsampling) {
-	seeds := uint64(8)
-	if testing.Short() {
-		seeds = 2
-	}
+	const seeds uint64 = 8
 	for seed := range seeds {
 		t.Run(fmt.Sprintf("random operations %d", seed), func(t *testing.T) {
 			s := &downsamplingSuite{

@@ -22,10 +22,7 @@ const Base = 1_699_999_200_000
 // Run compares a store with the oracle. open opens the store with its data in dir. It is called with a new directory for
 // each test, and again with the same one after Close. The store is closed at the end.
 func Run(t *testing.T, open func(t *testing.T, dir string) Store) {
-	seeds := uint64(8)
-	if testing.Short() {
-		seeds = 2
-	}
+	const seeds uint64 = 8
 	for seed := range seeds {
 		t.Run(fmt.Sprintf("random operations %d", seed), func(t *testing.T) { runRandom(t, seed, open) })
 	}
