@@ -191,8 +191,8 @@ cover: go ## write coverage.out and print the total
 failover: go ## kill the process that evaluates rules every 20 s for 5 minutes
 	$(GO) test $(INVARIANTS) -count=1 -timeout 20m -run '^TestRulesOutliveProcesses$$' -v ./cmd/barograph/e2e/ -failover.kills=15 -failover.every=20s -timing
 
-upgrade: go ## upgrade releases 0.2.0 to 0.8.0 under load, one node at a time, and regroup 12 nodes
-	$(GO) test $(INVARIANTS) -count=1 -timeout 40m -run '^Test(RollingUpgrade|Rollback)' -v ./cmd/barograph/e2e/ -upgrade.all
+upgrade: go ## upgrade the previous release under load and roll it back, upgrade older ones, and regroup 12 nodes
+	$(GO) test $(INVARIANTS) -count=1 -timeout 40m -run '^Test(RollingUpgrade|Rollback|UpgradeOfAnOlderCluster)' -v ./cmd/barograph/e2e/
 	$(GO) test $(INVARIANTS) -count=1 -timeout 40m -run '^TestUpgradeAndRegroup$$' -v ./cmd/barograph/e2e/ -upgrade.nodes=12 $(ARGS)
 
 outage: go ## stop all nodes for 11 minutes while a Prometheus goes on scraping

@@ -19,6 +19,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/gossip"
 	"github.com/barograph-db/barograph/cluster/links"
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/cluster/vote"
 	"github.com/barograph-db/barograph/storage/series"
@@ -56,6 +57,7 @@ type Cluster struct {
 	distrusted atomic.Pointer[[]Distrust]
 	// isNew is set if the data directory had no placement at the start, and awaitsVoters while Wait then waits for the voters.
 	isNew           bool
+	knowsVersion    bool // The data directory shows that the cluster has at least protocol.Oldest.
 	awaitsVoters    atomic.Bool
 	newcomer        atomic.Bool // see newcomer.go
 	reachedMajority atomic.Bool // at any time since the start
@@ -157,6 +159,7 @@ func New(opts Options) (*Cluster, error) {
 	c.rpc.Handle(rpc.Method{Name: clusterIDMethod, MaxMessage: 1 << 10}, rpc.Unary(c.serveClusterID))
 	c.rpc.Handle(rpc.Method{Name: placementMethod, MaxMessage: maxAgreed}, rpc.Unary(c.saysPlacement))
 	c.isNew = c.Placement() == nil
+	c.knowsVersion = c.cache.checked || opts.Cached.For(opts.Name) >= protocol.Oldest
 	if err = c.openNewcomer(); err != nil {
 		return nil, errors.Join(err, c.group.Close())
 	}
@@ -288,7 +291,7 @@ const tellEvery = 10 * time.Second
 
 // Wait returns when the node has its place in the present placement. The saved placement may be outdated: other nodes
 // may have replaced this node's replicas. So Wait first asks another node. If none answers, the node continues with the
-// saved placement. A new node also waits until the Raft group has its voters.
+// saved placement. A new node also waits until the Raft group has its voters, and returns an error if the cluster is too old.
 func (c *Cluster) Wait(ctx context.Context) error {
 	if err := c.awaitPlace(ctx); err != nil {
 		return err
@@ -305,9 +308,13 @@ func (c *Cluster) awaitPlace(ctx context.Context) error {
 	defer patience.Stop()
 	tell, told := time.NewTicker(tellEvery), ""
 	defer tell.Stop()
+	var tooOld lasting
 	for asked, alone := false, false; ; {
 		changed := c.Changed()
-		if c.epoch() > 0 {
+		if err := c.tooOld(); tooOld.long(time.Now(), err != nil) {
+			return err
+		}
+		if c.epoch() > 0 && !c.mayBeTooOld() {
 			best, epoch := c.furthest()
 			asked = asked || best != placement.NodeID{} && c.ask(ctx, best) == nil
 			p := c.Placement()

@@ -38,6 +38,8 @@ type Options struct {
 	// Protocol is the highest protocol version that the node announces; by default that of this program. With a lower one the
 	// cluster behaves as during a rolling upgrade.
 	Protocol uint8
+	// Scattered gives a new cluster the layout of those that 0.2.0 has created. Only tests set it, to regroup them.
+	Scattered bool
 	// Cached is the version that is saved in the data directory.
 	Cached protocol.Cached
 

@@ -175,6 +175,9 @@ func (c *Cluster) Follow(p *placement.Placement) error {
 	if p.Epoch < followed || p.Epoch == followed && !lacksChecksum {
 		return nil
 	}
+	if c.mayBeTooOld() { // At the next start, the checksum would prove the opposite.
+		return nil
+	}
 
 	data := agreed{c.latest().clusterID, p}.encode()
 	if checked {

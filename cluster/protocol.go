@@ -14,7 +14,7 @@ import (
 
 // Version returns the protocol version of the cluster. It never decreases, and older nodes can't take part.
 func (c *Cluster) Version() uint8 {
-	version := max(c.group.Version(), protocol.Release010)
+	version := max(c.group.Version(), protocol.Oldest)
 	if !c.isNew {
 		version = max(version, c.opts.Cached.For(c.opts.Name))
 	}
@@ -94,7 +94,7 @@ func (c *Cluster) required() rpc.Versions {
 func (c *Cluster) recordFirstVersion(ctx context.Context, members []member) error {
 	version := lowestAnnounced(members)
 	if c.brings() { // A standalone node that could still go back to an earlier release keeps that choice.
-		version = min(version, c.opts.Cached.Version)
+		version = min(version, max(c.opts.Cached.Version, protocol.Oldest))
 	}
 	if version < protocol.Recorded {
 		return nil

@@ -307,7 +307,7 @@ func (c *Cluster) bootstrap(ctx context.Context, members []member) {
 	c.addInitialNodes(ctx, with)
 	bits, _ := placement.BitsFor(c.opts.Shards) // Options.Validate has checked it.
 	create := placement.BootstrapGrouped
-	if lowestAnnounced(members) < protocol.Forwarding {
+	if c.opts.Scattered {
 		create = placement.Bootstrap
 	}
 	first, err := create(bits, c.firstFactor(with), with)
@@ -447,9 +447,8 @@ func (c *Cluster) warnOfStrangers(clusterID placement.NodeID, members []member) 
 	for _, m := range members {
 		switch {
 		case m.foreign != "" && m.alive && !known(m.ID):
-			c.opts.Logger.Error("A node supports no protocol version in common with this one. "+
-				"Upgrade the older one first to a release that supports both", "node", m.Name, "id", m.ID,
-				"supports", m.foreign, "own", c.required().String())
+			c.opts.Logger.Error("A node supports no protocol version in common with this one; upgrade the older of the two",
+				"node", m.Name, "id", m.ID, "supports", m.foreign, "own", c.required().String())
 		case clusterID != placement.NodeID{} && m.clusterID != clusterID && m.clusterID != placement.NodeID{} && !known(m.ID):
 			c.opts.Logger.Error("Not adding a node: it has the same --cluster.name, but belongs to another cluster that was bootstrapped separately. "+
 				"To add it, empty its data directory", "node", m.Name, "id", m.ID, "cluster_id", m.clusterID, "own_cluster_id", clusterID)

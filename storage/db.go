@@ -163,6 +163,11 @@ func OpenContext(ctx context.Context, dir string, opts Options) (_ *DB, err erro
 	if db.lock, err = opts.FS.Lock(db.path(lockFile)); err != nil {
 		return nil, fmt.Errorf("%w: %s: %w", ErrLocked, dir, err)
 	}
+	if opts.Locked != nil {
+		if err := opts.Locked(); err != nil && !lacksSpace(err) {
+			return nil, err
+		}
+	}
 	if err := db.resumeWrites(); err != nil {
 		return nil, err
 	}

@@ -20,6 +20,9 @@ type Options struct {
 	Registerer prometheus.Registerer
 	// Events are callbacks; each may be nil.
 	Events Events
+	// Locked is called by Open once it holds the lock of the directory, before it changes any file; may be nil. Its error fails
+	// Open, unless it is due to a full disk, on which the storage must still open to free space.
+	Locked func() error
 	// Clock decides when samples are flushed, downsampled and dropped; default the machine's clock, guarded against jumps.
 	Clock Clock
 

@@ -55,7 +55,8 @@ func Open(fs vfs.FS, dir string) *Guard {
 	}
 
 	g.current = g.saved
-	version, _ := protocol.ReadCached(fs, dir) // The node reports that error later.
+	cached, _ := protocol.ReadCached(fs, dir) // The node has reported that error.
+	version := cached.OfFiles()
 	g.current.Cluster = cmp.Or(version.Cluster, g.saved.Cluster)
 
 	// Releases before 0.7.0 write no record, but their version still shows whether they last ran standalone.

@@ -59,7 +59,7 @@ var errStandalone = errors.New("the node is not in a cluster")
 
 // OpenStandalone opens or creates the Raft group, and restores its states.
 func OpenStandalone(opts StandaloneOptions) (_ *Standalone, err error) {
-	s := &Standalone{id: opts.ID, version: max(opts.Version, protocol.Inferred)}
+	s := &Standalone{id: opts.ID, version: max(opts.Version, protocol.Oldest)}
 	s.mu.published, s.mu.changed = map[string]gossip.Entry{}, make(chan struct{})
 	if s.placement, err = placement.Bootstrap(0, 1, []placement.Node{{ID: opts.ID, Weight: 1}}); err != nil {
 		return nil, err

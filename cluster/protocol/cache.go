@@ -19,6 +19,24 @@ type Cached struct {
 	// Cluster is the name of the cluster that has the version. It is empty on a standalone node.
 	Cluster string `json:"cluster"`
 	Version uint8  `json:"protocol"`
+	// Former is what Raised has replaced. It stays until the node has started, and so has written the files that Version implies.
+	Former *Cached `json:"former,omitempty"`
+}
+
+// Raised returns the version Oldest, in place of an earlier one. cluster is the name to use if no version was saved.
+func (c Cached) Raised(cluster string) Cached {
+	if c.Version != 0 {
+		cluster = c.Cluster
+	}
+	return Cached{Cluster: cluster, Version: Oldest, Former: &c}
+}
+
+// OfFiles returns the version that says which files the data directory must have.
+func (c Cached) OfFiles() Cached {
+	if c.Former != nil {
+		return *c.Former
+	}
+	return c
 }
 
 // ReadCached reads the saved version. It returns zero if the file can't be read, since Raft has the version too.

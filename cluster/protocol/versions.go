@@ -19,6 +19,9 @@ const (
 
 	// Current is the version of this program.
 	Current = Release090
+	// Oldest is the version of the previous release, which is the only one that can run beside this one. Older data is treated as if
+	// an upgrade to that release had just been finalized.
+	Oldest = Release080
 )
 
 // The version that each feature needs.

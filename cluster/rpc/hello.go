@@ -16,7 +16,7 @@ import (
 type Versions struct{ Lowest, Highest uint8 }
 
 // Supported is the range of protocol versions of this program. This package's own messages are the same in all of them.
-var Supported = Versions{protocol.Release010, protocol.Current}
+var Supported = Versions{protocol.Oldest, protocol.Current}
 
 // Common returns the highest version that both support, or 0.
 func (v Versions) Common(o Versions) uint8 {

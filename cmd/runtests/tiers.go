@@ -51,7 +51,8 @@ var ciTests = []choice{
 	{dir: e2eDir, tests: "TestFixturesOfReleases|TestRescueSnapshotOfRelease080|TestReleasedData|TestReleasedCluster|TestKillUnderLoad|TestRescueSnapshotIsImportedByItsCommand"},
 	{dir: e2eDir, tests: "TestOddFixturesOfRelease080|TestOddHistogramsOfRelease080"},
 	{dir: e2eDir, tests: "TestTLSOnEveryPortUnderLoadFromPrometheus"},
-	{dir: e2eDir, tests: "TestRollbackToPreviousRelease|TestQueriesAcrossReleases", subtests: "0.8.0"},
+	{dir: e2eDir, tests: "TestRollbackToPreviousRelease|TestQueriesAcrossReleases"},
+	{dir: e2eDir, tests: "TestUpgradeOfAnOlderCluster", subtests: "unfinalized"},
 
 	{dir: "storage/head", tests: quick, mode: race},
 	{dir: "storage/wal", tests: quick, mode: race},
@@ -63,7 +64,6 @@ var ciTests = []choice{
 
 // fullTests are what the full suite adds to the quick tests, the tests of CI and the long suite.
 var fullTests = []choice{
-	{dir: e2eDir, tests: "TestRollingUpgrade.*|TestRollbackToPreviousRelease", args: "-upgrade.all", replaces: true},
 	{dir: e2eDir, tests: "TestUpgradeAndRegroup", args: "-upgrade.nodes=12", replaces: true},
 	{dir: e2eDir, tests: "TestYears", args: "-years.trial=10s", replaces: true},
 	{dir: e2eDir, tests: "TestBackupAndRestore|TestBackupWithKills", args: "-backup.full", replaces: true},

@@ -3,6 +3,8 @@ package config
 import (
 	"fmt"
 	"strconv"
+
+	"github.com/barograph-db/barograph/cluster/upgrade"
 )
 
 // envReplaceByName is not a flag, so that the same manifest still starts an earlier release.
@@ -10,6 +12,8 @@ const envReplaceByName = "BAROGRAPH_REPLACE_BY_NAME"
 
 // ReadEnvironment sets the fields that come from environment variables.
 func (c *ClusterFlags) ReadEnvironment(getenv func(string) string) (err error) {
+	c.ConfirmUpgrade = getenv(upgrade.ConfirmVariable)
+
 	text := getenv(envReplaceByName)
 	if text == "" {
 		return nil

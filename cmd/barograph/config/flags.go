@@ -156,6 +156,8 @@ type ClusterFlags struct {
 	Finalize string
 	// ReplaceByName lets an empty node replace a dead one with its name, at any address; see ReadEnvironment.
 	ReplaceByName bool
+	// ConfirmUpgrade is the value of upgrade.ConfirmVariable.
+	ConfirmUpgrade string
 }
 
 // Register defines the flags on a command; they are in the Flags once the command line was parsed.

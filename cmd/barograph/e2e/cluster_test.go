@@ -34,6 +34,7 @@ type region struct {
 	args []string // flags of all nodes
 	// program is the one that nodes start with from now on.
 	program string
+	env     []string // variables that they get besides those of the test
 	join    []string // addresses
 	nodes   []*regionNode
 }
@@ -100,6 +101,7 @@ func (r *region) launch(n *regionNode) {
 		args = append(args, "--cluster.join="+strings.Join(r.join, ","))
 	}
 	cmd := exec.Command(r.program, args...)
+	cmd.Env = append(os.Environ(), r.env...)
 	logTo(r.t, cmd, filepath.Join(r.dir, n.name+".log"))
 	require.NoError(r.t, cmd.Start())
 	n.process = adopt(r.t, cmd)

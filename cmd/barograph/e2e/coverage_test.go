@@ -17,10 +17,10 @@ import (
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
-// TestCoverageBesideRelease050 tests every reader against every cause of missing samples, with a node, a site or a region of 0.5.0.
-func TestCoverageBesideRelease050(t *testing.T) {
+// TestCoverageBesidePreviousRelease tests every reader against every cause of missing samples, with a node, a site or a region of the previous release.
+func TestCoverageBesidePreviousRelease(t *testing.T) {
 	testenv.Long(t)
-	previous := release05.build(t)
+	previous := previousRelease.build(t)
 	beside(t)
 	for _, name := range coveragetest.Scenarios() {
 		t.Run(name, func(t *testing.T) {

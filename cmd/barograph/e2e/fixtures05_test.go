@@ -72,10 +72,10 @@ func (r *region) awaitPrimary() {
 }
 
 // checkRecordsOf05 checks what the nodes know only from their data directories, since their settings now leave it out.
-func (r *region) checkRecordsOf05(rel release) {
+func (r *region) checkRecordsOf05() {
 	r.awaitPrimary()
 	for _, n := range r.nodes {
-		require.Equal(r.t, rel.version(), nodesStatus(r.t, n).Upgrade.Version)
+		require.Equal(r.t, previousRelease.version(), nodesStatus(r.t, n).Upgrade.Version)
 		require.Contains(r.t, r.text(n, "/api/v1/status/runtimeinfo"), "100GiB")
 
 		asTeam := "team:" + fixtureToken + "@" + n.web

@@ -116,6 +116,9 @@ var fixtureSources = []fixtureSource{
 func (s fixtureSource) unpack(t *testing.T) (*region, fixture) {
 	r := s.plan(t, fixtureRetention)
 	s.name().unpack(t, r.dir)
+	if !s.standalone && s.release != previousRelease {
+		r.confirmUpgrade()
+	}
 	return r, readFixture(t, r.dir)
 }
 
@@ -199,7 +202,7 @@ func TestFixturesOfReleases(t *testing.T) {
 				f.checkStatesOutsideBackups(r)
 			}
 			if rel.since(release05) {
-				r.checkRecordsOf05(rel)
+				r.checkRecordsOf05()
 			}
 			if rel.since(release06) {
 				r.checkRecordsOf06()

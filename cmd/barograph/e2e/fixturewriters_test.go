@@ -34,6 +34,7 @@ func TestOldDataMeetsTheNewestWriters(t *testing.T) {
 	t.Run("0.2.0/cluster", func(t *testing.T) {
 		beside(t)
 		r := planRegion(t, 4, fixtureRetention)
+		r.confirmUpgrade()
 		unpackCluster02(t, r.dir).meetWriters(r, release02)
 	})
 	for _, source := range fixtureSources {

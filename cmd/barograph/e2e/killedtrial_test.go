@@ -18,12 +18,8 @@ import (
 // An earlier release reads the parts, the checkpoint and the log of a node that was killed before its upgrade was finalized.
 func TestRollbackAfterKill(t *testing.T) {
 	testenv.Long(t)
-	forReleases(t, testRollbackAfterKill, release08, release07, release06, release05, release04)
-}
-
-func testRollbackAfterKill(t *testing.T, rel release) {
 	const series = 10_000 // enough for a parallel flush
-	previous := rel.build(t)
+	previous := previousRelease.build(t)
 	beside(t)
 	r := planRegion(t, 1)
 	n := &regionNode{name: "standalone", web: loopback.Address()}

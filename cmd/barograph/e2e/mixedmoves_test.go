@@ -18,12 +18,8 @@ import (
 // goes to an empty node, so that neither repair nor an earlier copy can make up for a faulty move.
 func TestMovesAcrossReleases(t *testing.T) {
 	testenv.Long(t)
-	forReleases(t, testMovesAcrossReleases, release08, release07, release06, release05)
-}
-
-func testMovesAcrossReleases(t *testing.T, rel release) {
 	const shards = 16
-	previous := rel.build(t)
+	previous := previousRelease.build(t)
 	t.Parallel() // It mostly waits for the fences of moves.
 	r := planRegion(t, 1, "--cluster.replication-factor=1", fmt.Sprint("--cluster.shards=", shards), longBackupRetention())
 	r.program = previous
@@ -106,15 +102,11 @@ func (r *region) restartWith(n *regionNode, program string) {
 }
 
 // After release 0.4.0, a node with a size limit must assume that it has dropped whatever is older than its own samples. Neither
-// an upgrade from a later release nor its rollback may be taken for that.
+// an upgrade from the previous release nor its rollback may be taken for that.
 func TestRollbackInventsNoLoss(t *testing.T) {
 	testenv.Long(t)
-	forReleases(t, testRollbackInventsNoLoss, release08, release07, release06, release05)
-}
-
-func testRollbackInventsNoLoss(t *testing.T, rel release) {
 	const series = 100 // enough for both nodes to have some
-	previous := rel.build(t)
+	previous := previousRelease.build(t)
 	beside(t)
 	r := planRegion(t, 2, "--cluster.replication-factor=1", "--storage.retention-size=100GB")
 	r.program = previous

@@ -24,16 +24,16 @@ import (
 )
 
 var (
-	nativesTime = flag.Duration("natives.time", 0, "how long TestNativeHistogramsBesideRelease050 goes on comparing random queries")
+	nativesTime = flag.Duration("natives.time", 0, "how long TestNativeHistogramsBesidePreviousRelease goes on comparing random queries")
 	nativesSeed = flag.Uint64("natives.seed", 1, "seed of its series and queries; 0 picks one")
 )
 
-// TestNativeHistogramsBesideRelease050 compares random queries of native histograms on a half-upgraded cluster with those of a standalone
-// node of release 0.5.0. Each release pushes down expressions that the other evaluates differently, or not at all.
-func TestNativeHistogramsBesideRelease050(t *testing.T) {
+// TestNativeHistogramsBesidePreviousRelease compares random queries of native histograms on a half-upgraded cluster with those of a standalone
+// node of the previous release.
+func TestNativeHistogramsBesidePreviousRelease(t *testing.T) {
 	testenv.Long(t)
 	const minQueries = 100
-	previous := release05.build(t)
+	previous := previousRelease.build(t)
 	beside(t)
 	seed := *nativesSeed
 	if seed == 0 {

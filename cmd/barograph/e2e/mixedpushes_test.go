@@ -31,11 +31,7 @@ type pushedRegion struct {
 // releases are mixed, each forwards pushes and deletions to the other.
 func TestPushesAcrossReleases(t *testing.T) {
 	testenv.Long(t)
-	forReleases(t, testPushesAcrossReleases, release08, release07)
-}
-
-func testPushesAcrossReleases(t *testing.T, rel release) {
-	previous := rel.build(t)
+	previous := previousRelease.build(t)
 	beside(t)
 	for name, size := range rollbackSizes {
 		t.Run(name, func(t *testing.T) {

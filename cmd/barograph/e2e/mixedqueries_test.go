@@ -39,11 +39,7 @@ var mixedQueries = []string{
 // a standalone node of the earlier release.
 func TestQueriesAcrossReleases(t *testing.T) {
 	testenv.Long(t)
-	forReleases(t, testQueriesAcrossReleases, release08, release07, release06, release04)
-}
-
-func testQueriesAcrossReleases(t *testing.T, rel release) {
-	previous := rel.build(t)
+	previous := previousRelease.build(t)
 	beside(t)
 	r := planZones(t, 6, "--cluster.region=eu")
 	r.program = previous

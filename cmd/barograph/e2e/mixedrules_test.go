@@ -16,7 +16,7 @@ import (
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
-// repeatedQueries are evaluated differently by this release and 0.7.0. They only add up integers, so that the order of series does not
+// repeatedQueries use summaries and cached selections. They only add up integers, so that the order of series does not
 // matter, and always have a result. RANGE stands for a random duration.
 var repeatedQueries = []string{
 	"increase(cpu_total[RANGE])",
@@ -30,11 +30,11 @@ var repeatedQueries = []string{
 	`count(last_over_time(cpu_total{pod=~"p.-.*"}[RANGE]) unless on (pod) pod_info{node="n1"}) or vector(0)`,
 }
 
-// TestRepeatedQueriesBesideRelease070 repeats queries on a half-upgraded cluster while its samples change, and compares the answers of
-// all nodes with those of a standalone node of release 0.7.0. Each node has to ask the others, since no series has a second replica.
-func TestRepeatedQueriesBesideRelease070(t *testing.T) {
+// TestRepeatedQueriesBesidePreviousRelease repeats queries on a half-upgraded cluster while its samples change, and compares the answers of
+// all nodes with those of a standalone node of the previous release. Each node has to ask the others, since no series has a second replica.
+func TestRepeatedQueriesBesidePreviousRelease(t *testing.T) {
 	testenv.Long(t)
-	previous := release07.build(t)
+	previous := previousRelease.build(t)
 	beside(t)
 	rng, today := slicesRandom(t), time.Now().Truncate(day)
 

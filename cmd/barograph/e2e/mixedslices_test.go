@@ -18,7 +18,7 @@ import (
 )
 
 var (
-	slicesTime = flag.Duration("slices.time", 0, "how long TestSlicesBesideRelease050 and TestSpreadingBesideRelease060 go on comparing random queries")
+	slicesTime = flag.Duration("slices.time", 0, "how long the tests of mixed releases go on comparing random queries")
 	slicesSeed = flag.Uint64("slices.seed", 1, "seed of their pods and queries; 0 picks one")
 )
 
@@ -35,11 +35,11 @@ var slicedQueries = []string{
 
 const churnedDays = 75 // enough for a merged month
 
-// TestSlicesBesideRelease050 compares long graphs of a half-upgraded cluster, and of a region that queries it, with those of a node of
-// release 0.5.0, which evaluates them whole. The nodes of this release have so little memory for a query that they need slices.
-func TestSlicesBesideRelease050(t *testing.T) {
+// TestSlicesBesidePreviousRelease compares long graphs of a half-upgraded cluster, and of a region that queries it, with those of a node of
+// the previous release, which evaluates them whole. The nodes of this release have so little memory for a query that they need slices.
+func TestSlicesBesidePreviousRelease(t *testing.T) {
 	testenv.Long(t)
-	previous := release05.build(t)
+	previous := previousRelease.build(t)
 	beside(t)
 	rng := slicesRandom(t)
 
@@ -74,11 +74,11 @@ func TestSlicesBesideRelease050(t *testing.T) {
 	require.Greater(t, min(local, global), float64(queries))
 }
 
-// TestSpreadingBesideRelease060 compares aggregations that are spread over replicas of both releases with the answers of 0.6.0. At
+// TestSpreadingBesidePreviousRelease compares aggregations that are spread over replicas of both releases with the answers of the previous release. At
 // the end, one replica hangs.
-func TestSpreadingBesideRelease060(t *testing.T) {
+func TestSpreadingBesidePreviousRelease(t *testing.T) {
 	testenv.Long(t)
-	previous := release06.build(t)
+	previous := previousRelease.build(t)
 	beside(t)
 	rng, today := slicesRandom(t), time.Now().Truncate(day)
 

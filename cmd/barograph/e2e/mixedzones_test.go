@@ -28,15 +28,11 @@ type zonedCluster struct {
 // replicates every sample and scrapes every target. In the end, each target is scraped from its own zone.
 func TestZonesAcrossReleases(t *testing.T) {
 	testenv.Long(t)
-	forReleases(t, testZonesAcrossReleases, release08, release07, release06, release05)
-}
-
-func testZonesAcrossReleases(t *testing.T, rel release) {
-	previous := rel.build(t)
+	previous := previousRelease.build(t)
 	beside(t)
 	c := newZonedCluster(t, previous)
 	defer c.load.start()()
-	c.requireEverything("with " + rel.version())
+	c.requireEverything("with " + previousRelease.version())
 
 	// The first and the last node share a zone, and forward to each other.
 	firstHalf, secondHalf := c.nodes[:2], c.nodes[2:]

@@ -46,12 +46,12 @@ func write(t *testing.T, addr, text string) {
 	require.Equal(t, http.StatusOK, resp.StatusCode, "%s", body)
 }
 
-// Regions and standbys of the first release that has them work together with those of this build.
+// Regions and standbys of the previous release work together with those of this build.
 func TestRegionsOfAnEarlierBuild(t *testing.T) {
 	testenv.Long(t)
 	apart(t)
 	type end struct{ region, program, addr, backup string }
-	old := end{"shanghai", release02.build(t), loopback.Address(), loopback.Address()}
+	old := end{"shanghai", previousRelease.build(t), loopback.Address(), loopback.Address()}
 	now := end{"beijing", binary, loopback.Address(), loopback.Address()}
 	dir := t.TempDir()
 	node := func(program, addr, region, config string) {

@@ -88,6 +88,7 @@ func TestReleasedCluster(t *testing.T) {
 	beside(t)
 	r := planRegion(t, 4, "--storage.retention=100y", withRemoteWrite(t))
 	f := unpackCluster02(t, r.dir)
+	r.confirmUpgrade()
 	r.start()
 	eventually(t, 2*time.Minute, "the hints are delivered", r.complete)
 	for _, n := range r.nodes {

@@ -3,7 +3,6 @@
 package e2e
 
 import (
-	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -29,6 +28,9 @@ const (
 	release06 release = "7b5bd9df"
 	release07 release = "5e88f06e"
 	release08 release = "6ea0a3ff"
+
+	// previousRelease is the only one that can run beside this one.
+	previousRelease = release08
 )
 
 // releases has one release for each minor version, in order.
@@ -39,28 +41,6 @@ func (r release) version() string { return fmt.Sprintf("0.%d.0", slices.Index(re
 // since reports whether the release is the given one, or a later one.
 func (r release) since(first release) bool {
 	return slices.Index(releases, r) >= slices.Index(releases, first)
-}
-
-// forReleases runs a subtest for each release, so that -run TestName/0.8.0 selects one and builds no other. A subtest first builds
-// its release, and then calls beside or t.Parallel.
-func forReleases(t *testing.T, test func(*testing.T, release), selected ...release) {
-	for _, rel := range selected {
-		t.Run(rel.version(), func(t *testing.T) { test(t, rel) })
-	}
-
-	// The builds have had the machine to themselves. The rest of each subtest runs beside other tests.
-	t.Parallel()
-}
-
-var upgradeAll = flag.Bool("upgrade.all", false, "also test rolling upgrades from the releases before 0.7.0")
-
-// buildToUpgrade is like build, for a rolling upgrade. Those from older releases are a step of making a release.
-func (r release) buildToUpgrade(t *testing.T) (path string) {
-	t.Helper()
-	if !r.since(release07) && !*upgradeAll {
-		t.Skip("`make upgrade` runs it")
-	}
-	return r.build(t)
 }
 
 // build builds the release from the repository's history, and returns the path of the program. It keeps all processors busy, so

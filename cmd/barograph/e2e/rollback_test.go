@@ -5,9 +5,7 @@ package e2e
 import (
 	"fmt"
 	"net/http"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -36,31 +34,30 @@ type rollback struct {
 	backedUp   sampleSet // what the load had written before the last backup
 }
 
-// All nodes of an earlier release are upgraded, work, flush and back up, and go back. Once the upgrade is finalized, that is refused.
+// All nodes of the previous release are upgraded, work, flush and back up, and go back. Once the upgrade is finalized, that is refused.
 // The backup, a standby and a destination of remote write keep up throughout, and the first two get every backfill.
 func TestRollbackToPreviousRelease(t *testing.T) {
 	testenv.Long(t)
 	prometheus := testenv.Program(t, "prometheus")
-	for _, rel := range []release{release08, release07, release06, release05, release04} {
-		for name, size := range rollbackSizes {
-			t.Run(rel.version()+"/"+name, func(t *testing.T) {
-				previous := rel.buildToUpgrade(t)
-				beside(t)
-				newRollback(t, size, previous, prometheus).upgradeTwice(rel)
-			})
-		}
+	previous := previousRelease.build(t)
+	t.Parallel()
+	for name, size := range rollbackSizes {
+		t.Run(name, func(t *testing.T) {
+			beside(t)
+			newRollback(t, size, previous, prometheus).upgradeTwice()
+		})
 	}
 }
 
-// upgradeTwice rolls the first upgrade from a release back, and finalizes the second.
-func (r *rollback) upgradeTwice(from release) {
+// upgradeTwice rolls the first upgrade back, and finalizes the second.
+func (r *rollback) upgradeTwice() {
 	previous, first := r.program, r.nodes[0]
 	defer r.load.start()()
 	r.fill()
 
 	r.switchTo(binary)
 	r.work()
-	r.requireRollbackTo(from)
+	require.Contains(r.t, r.command(first, "status"), "you can still roll back to "+previousRelease.version())
 
 	r.requireRestorable(previous)
 	r.switchTo(previous)
@@ -71,49 +68,12 @@ func (r *rollback) upgradeTwice(from release) {
 	r.work()
 	r.requireRestorable(binary)
 
-	// After 0.4.0, the cursors of the readers are now from before the change log became durable.
 	r.backfill()
 	r.command(first, "finalize")
 	r.requireRefused(previous)
 	r.readers.startStandby(binary)
 	r.work()
 	r.requireRestorable(binary)
-}
-
-// Nodes that have never finalized the upgrade to a release can return to it, or to the one before. Once they have finalized it, they
-// can return only to that release.
-func TestRollbackPastUnfinalizedRelease(t *testing.T) {
-	testenv.Long(t)
-	prometheus := testenv.Program(t, "prometheus")
-	for from, next := range map[release]release{release07: release08, release06: release07, release05: release06} {
-		for name, size := range rollbackSizes {
-			t.Run(from.version()+"/"+name, func(t *testing.T) {
-				oldest, previous := from.build(t), next.build(t)
-				beside(t)
-				r := newRollback(t, size, oldest, prometheus)
-				defer r.load.start()()
-				r.fill()
-
-				for _, program := range []string{previous, binary, previous, binary} {
-					r.beginTrial(program)
-					r.work()
-					r.requireRollbackTo(from)
-				}
-
-				r.requireRestorable(oldest)
-				r.switchTo(oldest)
-				r.work()
-
-				r.backfill()
-				r.beginTrial(previous)
-				r.command(r.nodes[0], "finalize")
-				r.beginTrial(binary)
-				r.work()
-				r.requireRollbackTo(next)
-				r.requireRestorable(previous)
-			})
-		}
-	}
 }
 
 func newRollback(t *testing.T, size int, program, prometheus string) *rollback {
@@ -160,10 +120,6 @@ func (r *region) requireNoLoss() {
 		require.NotRegexp(r.t, `\nbarograph_repair_losses_total\S* [1-9]`, r.metrics(n), n.name)
 		require.NotContains(r.t, ask(r.t, n.web, "/api/v1/status/problems"), "samples-lost", n.name)
 	}
-}
-
-func (r *rollback) requireRollbackTo(oldest release) {
-	require.Contains(r.t, r.command(r.nodes[0], "status"), "you can still roll back to "+oldest.version())
 }
 
 // switchTo does a rolling restart with another program, and then restarts the standby with it.
@@ -244,17 +200,7 @@ func (r *rollback) requireRefused(program string) {
 	n := r.nodes[0]
 	require.Zero(r.t, n.terminate())
 	r.program = program
-	r.launch(n)
-	select {
-	case <-n.done:
-	case <-time.After(time.Minute):
-		r.t.Fatal("the earlier release runs after the upgrade was finalized")
-	}
-	log, err := os.ReadFile(filepath.Join(r.dir, n.name+".log"))
-	require.NoError(r.t, err)
-	// The storage and the file of the placement are opened before the replicated state, but may not have changed their formats yet.
-	const refusals = `data directory has format \d+|placement: unknown version 2|unknown state|a later release has been finalized`
-	require.Regexp(r.t, refusals, string(log))
+	require.Contains(r.t, r.refusal(n), "a later release has been finalized")
 
 	r.program = binary
 	r.launch(n)

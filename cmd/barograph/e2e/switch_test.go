@@ -171,44 +171,6 @@ func TestCheckOfPromotion(t *testing.T) {
 	require.False(t, a.isPrimary())
 }
 
-// With a site of release 0.4.0, or one that is not finalized, the manual procedure works, and the commands name its steps.
-func TestSwitchingWithAnEarlierRelease(t *testing.T) {
-	testenv.Long(t)
-	previous := release04.build(t)
-	for name, program := range map[string]string{"0.4.0": previous, "not finalized": binary} {
-		t.Run(name, func(t *testing.T) {
-			beside(t)
-			a, b := newSwitchSite(t, previous), newSwitchSite(t, binary)
-			a.start("")
-			write(t, a.addr, "before 1\n")
-			require.Zero(t, a.terminate())
-			a.program = program
-			a.start("")
-			b.start(following("", a))
-
-			out := b.run(0, "cluster", "promote")
-			require.Contains(t, out, "The other site is still a primary")
-			require.Contains(t, out, "run barograph import")
-			require.True(t, b.has("before"), "it has caught up")
-			write(t, a.addr, "stranded 1\n")
-			eventually(t, time.Minute, "the rival is reported", func() bool { return strings.Contains(b.get("/api/v1/status/problems"), "two-primaries") })
-
-			a.kill()
-			b.run(0, "import", a.data())
-			require.True(t, b.has("stranded"))
-			write(t, b.addr, "after 1\n")
-			a.start(following("", b))
-			a.await("after")
-			a.awaitPoll()
-
-			require.Contains(t, a.run(0, "cluster", "promote"), "barograph cluster demote")
-			b.run(0, "cluster", "demote")
-			write(t, a.addr, "back 1\n")
-			b.await("back")
-		})
-	}
-}
-
 // TestPauseOfASwitch measures for how long neither site accepts writes, including both replays of the WAL.
 func TestPauseOfASwitch(t *testing.T) {
 	if *switchSeries == 0 {

@@ -74,15 +74,11 @@ func (r *region) upgrade(n *regionNode, load *regionLoad) {
 	eventually(r.t, time.Minute, n.name+" has caught up", r.complete)
 }
 
-// Three nodes of an earlier release, and their standby, are upgraded under load, one at a time. With each mix of versions the standby,
+// Three nodes of the previous release, and their standby, are upgraded under load, one at a time. With each mix of versions the standby,
 // the backup and a destination of remote write keep up, and in the end each of them has every acknowledged sample.
 func TestRollingUpgradeFromRelease(t *testing.T) {
 	testenv.Long(t)
-	forReleases(t, testRollingUpgradeFromRelease, release08, release07, release06, release03)
-}
-
-func testRollingUpgradeFromRelease(t *testing.T, rel release) {
-	prometheus, previous := testenv.Program(t, "prometheus"), rel.buildToUpgrade(t)
+	prometheus, previous := testenv.Program(t, "prometheus"), previousRelease.build(t)
 	beside(t)
 	backup := bucket.Config{URL: "file://" + t.TempDir()}
 	r := planZones(t, 3, backupRetention)
@@ -110,13 +106,6 @@ func testRollingUpgradeFromRelease(t *testing.T, rel release) {
 	load.progress("before the upgrade")
 	awaitReaders("before the upgrade")
 	upgrade(r.nodes[0])
-
-	// The last node of the earlier release takes over once more. Release 0.3.0 drops samples after 1,250 repeats, so the load skips to
-	// a new second.
-	load.onClock.Store(true)
-	load.progress("in a new second")
-	load.onClock.Store(false)
-	awaitReaders("in a new second")
 	upgrade(r.nodes[1])
 
 	readers.stopStandby()
@@ -135,7 +124,7 @@ func testRollingUpgradeFromRelease(t *testing.T, rel release) {
 	load.acknowledged().await(t, restored, "after a restore")
 }
 
-// A cluster of release 0.2.0 is upgraded under load, one node at a time, and then regrouped. No acknowledged sample is
+// A cluster of release 0.2.0 is stopped, upgraded, and then regrouped under load. No acknowledged sample is
 // ever missing or doubled, and every node that runs answers every write and query.
 func TestUpgradeAndRegroup(t *testing.T) {
 	testenv.Long(t)
@@ -151,6 +140,14 @@ func TestUpgradeAndRegroup(t *testing.T) {
 	load := &regionLoad{t: t, first: time.Now().Add(-30 * time.Minute).UnixMilli(), pause: 20 * time.Millisecond}
 	load.nodes.Store(&r.nodes)
 	old := load.history()
+	for _, n := range r.nodes {
+		require.Zero(t, n.terminate())
+	}
+	r.program = binary
+	r.confirmUpgrade()
+	r.start()
+	eventually(t, time.Minute, "the cluster is complete again", r.complete)
+
 	ctx, stop := context.WithCancel(t.Context())
 	var loading sync.WaitGroup
 	defer loading.Wait()
@@ -159,10 +156,6 @@ func TestUpgradeAndRegroup(t *testing.T) {
 	answers := 0
 	loading.Go(func() { answers = load.ask(ctx) })
 
-	for _, n := range r.nodes {
-		require.False(t, slices.ContainsFunc(r.nodes, r.forwards), "no node forwards before all are upgraded")
-		r.upgrade(n, load)
-	}
 	for _, n := range r.nodes {
 		eventually(t, time.Minute, n.name+" forwards", func() bool { return r.forwards(n) })
 	}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
@@ -35,7 +34,7 @@ func hourlySeries(name string, from time.Time, days int) []chunk.Series {
 
 // crashAfterBackfill gives a primary some days of history. It then backfills a day beyond the raw retention, and cuts the power
 // of all nodes. The backup and the standby must get that day.
-func crashAfterBackfill(t *testing.T, days int, version uint8) (work workAfterCrash) {
+func crashAfterBackfill(t *testing.T, days int) (work workAfterCrash) {
 	const day = 24 * time.Hour
 	c := newCopied(t, 1)
 	defer c.end()
@@ -45,7 +44,6 @@ func crashAfterBackfill(t *testing.T, days int, version uint8) (work workAfterCr
 	source := primary.addBackup()
 	for _, m := range []*simulation{primary, standby} {
 		for _, n := range m.nodes {
-			n.cfg.protocol = version
 			require.NoError(t, n.cfg.Storage.Retention.Set(fmt.Sprintf("%dd,5m:1y", days+2)))
 		}
 		m.startAll(m.nodes)
@@ -83,25 +81,16 @@ func crashAfterBackfill(t *testing.T, days int, version uint8) (work workAfterCr
 	require.Equal(t, 24, got.raw+got.windows)
 	query := fmt.Sprint("/api/v1/query?query=count_over_time(backfilled[1d])&time=", backfilled.Add(day).Unix())
 	require.Contains(t, standby.call(http.MethodGet, query, ""), `,"24"]`)
-	t.Logf("%d days, protocol %d: %+v", days, version, work)
+	t.Logf("%d days: %+v", days, work)
 	return work
 }
 
 func TestWorkAfterCrashIsIndependentOfRetention(t *testing.T) {
 	testenv.NoRace(t)
 	simulateCatalog(t, func(t *testing.T) {
-		short := crashAfterBackfill(t, 2, protocol.Current)
-		long := crashAfterBackfill(t, 20, protocol.Current)
+		short := crashAfterBackfill(t, 2)
+		long := crashAfterBackfill(t, 20)
 		require.Equal(t, short.backupSamples, long.backupSamples)
 		require.Less(t, long.standbyBytes, 2*short.standbyBytes) // The number of idle rounds varies with the elections.
-	})
-}
-
-func TestBackfillOutlivesVolatileChangeLogs(t *testing.T) {
-	testenv.NoRace(t)
-	simulateCatalog(t, func(t *testing.T) {
-		const days = 2
-		work := crashAfterBackfill(t, days, protocol.Release040)
-		require.Greater(t, work.backupSamples, days*24, "the history is compared")
 	})
 }

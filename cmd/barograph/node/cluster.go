@@ -124,6 +124,7 @@ func (n *Node) openMember(db *storage.DB, lastLoss *losses.Latest, id placement.
 		Standby:    n.standbyStatus,
 		Upgrade:    n.upgradeStatus,
 		Cached:     n.cachedVersion,
+		Scattered:  n.cfg.createAs020,
 		Repairing:  r.repairing,
 		HasSamples: hasSamples(db),
 		Trust:      n.trust, Dir: n.cfg.Storage.Path, FS: n.cfg.disk, Now: n.cfg.clock, Clock: n.clock, Network: n.cfg.network,
@@ -319,7 +320,9 @@ func (r *member) run(ctx context.Context) error {
 	run(ctx, r.follow)
 	run(ctx, r.losses.Run)
 	run(ctx, r.node.monitor.PublishHealth)
-	if err := r.cluster.Wait(ctx); err == nil {
+	if err := r.cluster.Wait(ctx); err != nil {
+		cancel(err)
+	} else {
 		r.adoptShards()
 		r.losses.Wait(ctx)
 		_ = r.rescue.Check(ctx) // The node starts anyway, and Run retries.

@@ -43,6 +43,8 @@ type Config struct {
 	backupDisk vfs.FS
 	// protocol is the highest protocol version that the node announces; 0 is that of this program.
 	protocol uint8
+	// createAs020 gives a new node the kind of ID, and a new cluster the layout, that those created by 0.2.0 still have.
+	createAs020 bool
 	// dropHold is how long shards that have moved away stay on disk; default move.DropHold.
 	dropHold time.Duration
 	// dropped is called after each drop of shards; may be nil.

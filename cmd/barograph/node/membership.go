@@ -19,8 +19,7 @@ func (s *stack) checkMembership(c *scope) error {
 		s.logger.Warn("Could not read whether this node has run without its cluster; assuming that it has", "err", err)
 	}
 	if s.cfg.Cluster.Name == "" {
-		_, err := s.cfg.disk.Stat(s.standalonePath())
-		start := detach.Start{OnPurpose: s.cfg.Cluster.Detach, RanStandalone: err == nil, Network: s.cfg.network}
+		start := detach.Start{OnPurpose: s.cfg.Cluster.Detach, RanStandalone: s.ranStandalone(), Network: s.cfg.network}
 		if err := s.guard.CheckStandalone(c.shutdown, start); err != nil {
 			return err
 		}

@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"log/slog"
 	"net"
 	"net/http"
@@ -148,6 +149,9 @@ func newNode(cfg Config, all registry) (_ *Node, err error) {
 	n.directory = datadir.NewGuard(cfg.disk, cfg.Storage.Path, n.exitReplaced)
 	n.disk = fitness.NewDisk(n.directory, n.sendAlarms)
 	n.cfg.disk = n.disk
+	if err := n.readVersion(); err != nil {
+		return nil, fmt.Errorf("--storage.path=%s: %w", cfg.Storage.Path, err)
+	}
 	n.retention = general.New(general.Options{FS: n.disk, Dir: cfg.Storage.Path, Cluster: cfg.Cluster.Name, Clock: clock, Logger: n.logger})
 	n.scopes = access.LoadScopes(n.disk, cfg.Storage.Path)
 	prepared, err := n.loadFile()

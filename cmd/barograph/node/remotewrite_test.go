@@ -18,7 +18,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
@@ -183,10 +182,10 @@ func TestRemoteWriteIsOffAfterAnUpgrade(t *testing.T) {
 	t.Parallel()
 	s := newSink(t)
 	cfg := testConfig(t, "barograph: {"+quiet+"}")
-	cfg.protocol = protocol.Release030 - 1
+	cfg.createAs020 = true
 	require.NoError(t, start(t, cfg).stop())
 	require.NoError(t, os.WriteFile(cfg.ConfigFile, []byte(s.config("")), 0o600))
-	cfg.protocol = 0
+	cfg.createAs020 = false
 	isOff := func(r *running) *running {
 		r.awaitDestination("central", "disabled")
 		require.Contains(t, r.problem("remote-write-off").Mend, "barograph.remote_write.enabled")

@@ -29,7 +29,6 @@ var bulkScenarios = map[string]struct {
 	"node down": {5, (*simulation).importWithoutNode},
 	"deletion":  {3, (*simulation).importAfterDeletion},
 	"move":      {4, (*simulation).importDuringMove},
-	"upgrade":   {3, (*simulation).importDuringUpgrade},
 }
 
 func TestChunkImport(t *testing.T) {
@@ -45,11 +44,7 @@ func TestChunkImport(t *testing.T) {
 	}
 	bubble.Test(t, func(t *testing.T) {
 		c := bulkScenarios[*simScenario]
-		s := newScenario(t, c.nodes, 3)
-		if *simScenario == "upgrade" {
-			s.nodes[2].cfg.protocol = oldProtocol
-		}
-		s.run(c.play)
+		newScenario(t, c.nodes, 3).run(c.play)
 	})
 }
 
@@ -243,26 +238,6 @@ func (m *simulation) importDuringMove() {
 	if whileFilling <= 6 {
 		m.fail("only %d imports have met a move", whileFilling)
 	}
-	m.allReplicasHave(h)
-}
-
-// importDuringUpgrade checks that chunks are refused until the last node is upgraded.
-func (m *simulation) importDuringUpgrade() {
-	h, last := imported{}, m.nodes[2]
-	all := h.add(daysAgo(5))
-	_, err := m.nodes[0].bulkClient().Describe(context.Background())
-	require.ErrorIs(m.t, err, bulk.ErrUnsupported)
-	require.ErrorIs(m.t, m.nodes[0].sendChunks(all), bulk.ErrUnsupported)
-	m.stop(last)
-	last.cfg.protocol = 0
-	m.start(last)
-	if !m.settle("the upgrade") {
-		return
-	}
-	target, err := m.nodes[0].bulkClient().Describe(context.Background())
-	require.NoError(m.t, err)
-	require.Equal(m.t, last.running().node.cluster().ID().String(), target.ClusterID)
-	m.mustImport(m.nodes[0], all)
 	m.allReplicasHave(h)
 }
 

@@ -15,7 +15,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/durable"
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cluster/rescue"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/storage"
@@ -93,7 +92,7 @@ func (d *dataDirs) busyStandaloneNode() {
 		return err == nil && bytes.Contains(d.readFile(n.mem, d.pathOf("scopes")), []byte("blue"))
 	}
 	d.has["copy of alertmanager.yml"] = func() bool {
-		return sideFiles070["alertmanager-config"](d.readFile(vfs.Default, d.pathOf("alertmanager-config"))) == nil
+		return previousSideFiles["alertmanager-config"](d.readFile(vfs.Default, d.pathOf("alertmanager-config"))) == nil
 	}
 
 	d.stop(n)
@@ -182,10 +181,9 @@ func (d *dataDirs) restoreOwnSnapshot(n *simNode) {
 	}
 }
 
-// remoteWriteBacklog has sent one batch, and not yet the other. Only before release 0.5.0 are the writes logged outside of the WAL.
+// remoteWriteBacklog has sent one batch, and not yet the other.
 func (d *dataDirs) remoteWriteBacklog() {
 	n := d.standaloneNode()
-	n.cfg.protocol = protocol.Release040
 	receiver := d.newReceiver("central")
 	d.t.Cleanup(receiver.close)
 	d.sendTo(receiver)
@@ -288,14 +286,6 @@ func (d *dataDirs) replicaWithoutOldDay() {
 	d.dropOldDay(d.victim, func() {})
 	d.stopEach()
 	d.configure(d.victim, "retention: {size: 0}")
-}
-
-// upgradedReplicaWithoutOldDay may still be rolled back, so its files have no checksums.
-func (d *dataDirs) upgradedReplicaWithoutOldDay() {
-	d.restartAs(protocol.Release070, 0)
-	d.restartAs(protocol.Current, 0)
-	require.False(d.t, upgradeOf(d.victim).Finalized)
-	d.replicaWithoutOldDay()
 }
 
 func (d *dataDirs) clusterWithLoss() {

@@ -109,7 +109,6 @@ var dataDirStates = map[string]dataDirState{
 	"snapshot after a loss": {nodes: 1, factor: 1, build: (*dataDirs).restoredSnapshotWithLoss, intact: lossIsReported},
 	"remote write": {nodes: 1, factor: 1, build: (*dataDirs).remoteWriteBacklog, files: []fileCase{
 		{pattern: "sent"},
-		{pattern: "writes"},
 	}},
 	"primary": {nodes: 1, factor: 1, build: (*dataDirs).primarySite, files: []fileCase{
 		{pattern: "role.json", change: changeDigitAfter(`"number":`), garbage: refuses("/role.json")},
@@ -151,9 +150,6 @@ var dataDirStates = map[string]dataDirState{
 	}},
 	"dropped day": {nodes: 3, factor: 1, build: (*dataDirs).replicaWithoutOldDay, intact: sizeLimitWarns, files: []fileCase{
 		fileCase{pattern: "horizon", change: changeDigitAfter(`"before":`)}.always(damageOutcome{answers: warnedAnswer, log: "/horizon"}),
-	}},
-	"dropped day during an upgrade": {nodes: 3, factor: 1, build: (*dataDirs).upgradedReplicaWithoutOldDay, intact: sizeLimitWarns, files: []fileCase{
-		fileCase{pattern: "horizon", change: changeDigitAfter(`"version":`)}.always(damageOutcome{answers: warnedAnswer, log: "/horizon"}),
 	}},
 	"removed node": {nodes: 3, factor: 1, build: (*dataDirs).clusterWithLoss, intact: lossIsReported, files: []fileCase{
 		fileCase{pattern: "horizon", change: changeDigitAfter(`"epoch":`)}.always(lossIsReported),

@@ -19,7 +19,6 @@ import (
 	"github.com/prometheus/prometheus/promql/parser"
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/ingest/bulk"
 	"github.com/barograph-db/barograph/ingest/feed/backup/restore"
 	"github.com/barograph-db/barograph/ingest/otlp"
@@ -325,50 +324,20 @@ func TestDeltasCountEveryEvent(t *testing.T) {
 	})
 }
 
-// While a node of 0.3.0 remains, deltas are rejected, and start timestamps stay raw until their conversion is requested. A
-// standby then gets all of it.
-func TestDeltasWaitForTheUpgrade(t *testing.T) {
+// A standby gets deltas and start timestamps from days that are downsampled.
+func TestStandbyGetsDownsampledDeltas(t *testing.T) {
 	testenv.NoRace(t)
 	simulateCatalog(t, func(t *testing.T) {
 		all := sites(t, 2, 3, 1)
 		defer endAll(all)
 		m, standby := all[0], all[1]
-		m.nodes[0].cfg.protocol = protocol.Release030
-		m.startAll(m.nodes)
-		require.True(t, m.settle("the first start"))
+		m.startReady()
 		rng := rand.New(rand.NewPCG(2, 53))
 		s := newSenders(rng)
-		w := m.nodes[2].running().post(t, otlp.Path, "application/json", []byte(s.request(0, s.all[0])))
-		require.Contains(t, w.Body.String(), "err-barograph-delta-temporality")
-		isRaw := func() bool {
-			_, notes := m.graph("sum(quantile_over_time(0.5, cumulative_total[1h]))", s.begin, s.begin.Add(sendersRun), time.Hour, false)
-			return notes == ""
-		}
-		m.downsampleAll("")
-		require.True(t, isRaw())
-		w = m.nodes[2].running().do(t.Context(), http.MethodPost, "/api/v1/admin/storage/downsample?start_timestamps=true", nil)
-		require.Equal(t, http.StatusServiceUnavailable, w.Code)
-
-		m.restartAll(func(n *simNode) { n.cfg.protocol = 0 })
-		time.Sleep(time.Minute)
-		m.downsampleAll("")
-		require.True(t, isRaw(), "only on request")
-		m.downsampleAll("?start_timestamps=true")
-		require.False(t, isRaw())
-
-		// A node that restarts while another is down remembers the upgrade.
-		m.stop(m.nodes[0])
-		m.stop(m.nodes[2])
-		m.start(m.nodes[2])
-		require.Eventually(t, m.nodes[2].running().node.Ready, time.Minute, time.Second)
-		w = m.nodes[2].running().post(t, otlp.Path, "application/json", []byte(s.request(1, s.all[1])))
-		require.NotContains(t, w.Body.String(), "err-barograph-delta-temporality")
-		m.start(m.nodes[0])
-		require.True(t, m.settle("a restart"))
-
 		s.send(m, rng)
 		m.downsampleAll("")
 		s.verify(m, true)
+
 		standby.follow(m)
 		standby.startAll(standby.nodes)
 		time.Sleep(10 * time.Minute)

@@ -17,7 +17,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cmd/barograph/retention"
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/bulk"
@@ -380,14 +379,14 @@ func ageAtRandom(t *testing.T, seed uint64) {
 	}
 }
 
-// Queries count on whichever node they arrive, and their counts outlive that node. Until all nodes count, nothing is unused.
+// Queries count on whichever node they arrive, and their counts outlive that node.
 func TestUsageInACluster(t *testing.T) {
 	testenv.NoRace(t)
 	simulateCatalog(t, func(t *testing.T) {
 		all := sites(t, 1, 3)
 		defer endAll(all)
 		m := all[0]
-		m.faults, m.nodes[1].cfg.protocol = rand.New(rand.NewPCG(1, 54)), protocol.Release030
+		m.faults = rand.New(rand.NewPCG(1, 54))
 		m.startAll(m.nodes)
 		require.True(t, m.settle("the first start"))
 		m.call(http.MethodPost, "/api/v1/import/prometheus", "first 1\nsecond 1\nthird 1\nnever 1\n")
@@ -406,9 +405,6 @@ func TestUsageInACluster(t *testing.T) {
 		query := func(n *simNode, name string) {
 			require.Equal(t, http.StatusOK, n.running().do(t.Context(), http.MethodGet, "/api/v1/query?query="+name, nil).Code)
 		}
-		require.Empty(t, unused())
-		m.restartAll(func(n *simNode) { n.cfg.protocol = 0 })
-		time.Sleep(2 * time.Second)
 		require.Empty(t, unused(), "queries have been counted for less than the window")
 		time.Sleep(5 * time.Minute)
 		query(m.nodes[0], "first")

@@ -67,6 +67,9 @@ type simNode struct {
 	names   *nameSet     // records the names that its processes use, unless it is nil
 	touched func(string) // hears of files and folders that processes make on the disk, unless it is nil
 
+	startsFull      bool             // Nobody makes room before a start.
+	beforeOperation func(errorfs.Op) // is called for each operation on the disk, unless it is nil
+
 	clockOffset      atomic.Int64 // how far its clock is ahead, if cfg.clock reads it
 	refusesSnapshots atomic.Bool
 
@@ -172,6 +175,9 @@ func (n *simNode) disk() vfs.FS {
 	awaitDisk := n.stall.gate()
 	return simDisk{errorfs.Wrap(n.mem, errorfs.InjectorFunc(func(op errorfs.Op) error {
 		awaitDisk(op.Kind)
+		if n.beforeOperation != nil {
+			n.beforeOperation(op)
+		}
 		for n.stuck.Load() && strings.Contains(op.Path, "doubts.json") {
 			time.Sleep(10 * time.Millisecond)
 		}
@@ -215,7 +221,7 @@ func (d simDisk) ReuseForWrite(oldName, newName string, category vfs.DiskWriteCa
 func (f *fleet) start(n *simNode) {
 	f.note("start %s", n.name)
 	n.started = true
-	n.full.Store(false) // Whoever starts a node sees to it that it has room.
+	n.full.Store(n.startsFull)
 	cfg := n.cfg
 	guard := &sideFileGuard{FS: n.disk(), fleet: f}
 	cfg.disk, cfg.network = guard, f.net.Host(n.name)

@@ -29,7 +29,6 @@ var forwardingScenarios = map[string]struct {
 	play         func(*simulation)
 }{
 	"former replica":     {9, 3, nil, (*simulation).formerReplica},
-	"mixed versions":     {7, 3, func(m *simulation) { m.nodes[0].cfg.protocol = oldProtocol }, (*simulation).mixedVersions},
 	"read own writes":    {7, 0, nil, (*simulation).readOwnWrites},
 	"silent node":        {9, 3, nil, (*simulation).silentNode},
 	"goodbye":            {9, 3, nil, (*simulation).goodbye},
@@ -174,39 +173,6 @@ func (m *simulation) formerReplica() {
 		m.fail("the former replicas are not released:\n%s", others[0].placement())
 	}
 	m.readAll("after the release")
-}
-
-// mixedVersions checks that nothing changes until the last node is upgraded, and that hints from before are not forgotten.
-func (m *simulation) mixedVersions() {
-	last, down := m.nodes[0], m.nodes[1]
-	for _, n := range m.nodes {
-		m.mustWriteAll(n)
-		if peers, _ := m.peersOf(n); n.placement().Forwarding || len(peers) != len(m.nodes)-1 || m.metric(n, "barograph_forward_sent_bytes_total") > 0 {
-			m.fail("%s forwards, or has only %d peers, before all nodes are upgraded", n.name, len(peers))
-		}
-	}
-	m.kill(m.faults, 100, down)
-	writer := m.nodes[2]
-	m.mustWriteAll(writer) // It coordinates shards that it does not hold.
-	m.stop(last)
-	last.cfg.protocol = 0
-	m.start(last)
-	if !m.eventually(time.Minute, func() bool { return writer.placement().Forwarding }) {
-		m.fail("the cluster does not switch to forwarding")
-	}
-	m.stop(writer)
-	m.start(down)
-	m.neverWrong("without the node that has the hints", 10*time.Second)
-	m.start(writer)
-	if !m.settle("the upgrade") {
-		return
-	}
-	m.mustWriteAll(writer)
-	if m.metric(writer, "barograph_forward_sent_bytes_total") == 0 {
-		m.fail("%s does not forward after the upgrade", writer.name)
-	}
-	time.Sleep(seenAfter)
-	m.readAll("after the upgrade")
 }
 
 // readOwnWrites has a replica refuse writes at once, so that they are acknowledged before it notices its gap. The node that

@@ -107,11 +107,15 @@ func (m *simulation) oneReplicaDropsADay() {
 }
 
 func (m *simulation) dayDroppedBeforeUpgrade(laterLimit string) {
-	m.restartAs(protocol.Release040, 0)
+	m.restartAs(protocol.Oldest, 0)
 	old, limited := m.fillTwoDays(), m.nodes[0]
 	m.dropOldDay(limited, func() {})
-	m.stop(limited)
-	require.NoError(m.t, limited.mem.Remove(filepath.Join(limited.cfg.Storage.Path, "horizon")))
+	m.stopEach()
+	for _, n := range m.nodes {
+		for _, name := range []string{"horizon", "version", tenureFile, markerFile} { // Release 0.4.0 has none of these.
+			require.NoError(m.t, n.mem.Remove(filepath.Join(n.cfg.Storage.Path, name)))
+		}
+	}
 
 	m.configure(limited, "retention: {size: "+laterLimit+"}")
 	m.restartAs(protocol.Current, 0)
@@ -122,14 +126,14 @@ func (m *simulation) upgradeDropsNothing() {
 	for _, n := range m.nodes {
 		m.configure(n, "retention: {size: 100GB}")
 	}
-	m.restartAs(protocol.Release050, 0)
+	m.restartAs(protocol.Oldest, 0)
 
 	// Only one node has an old sample.
 	old := time.Now().Add(-5 * oneDay).Truncate(time.Minute)
 	m.put(m.nodes[0], time.Now(), 1)
 	require.True(m.t, m.send(m.nodes[0], fmt.Sprintln("some", someSeries, old.UnixMilli())))
 
-	for _, version := range []uint8{protocol.Current, protocol.Release050, protocol.Release060, protocol.Current, protocol.Release060, protocol.Current, protocol.Release070, protocol.Current, protocol.Release080} {
+	for _, version := range []uint8{protocol.Current, protocol.Oldest, protocol.Current, protocol.Oldest} {
 		m.restartAs(version, 0)
 		m.requireWholeSum(old)
 	}

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"testing"
 
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
@@ -23,11 +24,8 @@ var largeShapes = []shape{
 	{nodes: 10, factor: 5, late: 1},
 }
 
-// oldProtocol is the last protocol version in which every node coordinates every shard.
-const oldProtocol = 6
-
 // TestLargeCluster is TestSimulation with 7 to 12 nodes, in up to three zones. With every third seed, a rolling upgrade
-// ends during the faults: the cluster switches to forwarding, and is regrouped.
+// ends during the faults, and the cluster, which has the scattered layout, is then regrouped.
 func TestLargeCluster(t *testing.T) {
 	testenv.NoRace(t)
 	if *simSeed == 0 {
@@ -40,7 +38,10 @@ func TestLargeCluster(t *testing.T) {
 		m.setZones(zones)
 		if m.seed%3 == 1 {
 			m.outdated = m.nodes[m.faults.IntN(m.first)]
-			m.outdated.cfg.protocol = oldProtocol
+			m.outdated.cfg.protocol = protocol.Oldest
+			for _, n := range m.nodes {
+				n.cfg.createAs020 = true
+			}
 		}
 		m.note("%d zones; one node is not upgraded yet: %t", zones, m.outdated != nil)
 		m.run()

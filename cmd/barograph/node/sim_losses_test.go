@@ -408,8 +408,8 @@ func (m *losing) nothingInvented() {
 	}
 	n := m.nodes[2]
 	n.cfg.Storage.WALSync = "off"
-	m.restartAs(protocol.Release050, 0)
-	for _, version := range []uint8{protocol.Current, protocol.Release050, protocol.Current, protocol.Release060, protocol.Current, protocol.Release070, protocol.Current, protocol.Release080, protocol.Current} {
+	m.restartAs(protocol.Oldest, 0)
+	for _, version := range []uint8{protocol.Current, protocol.Oldest, protocol.Current, protocol.Oldest, protocol.Current} {
 		m.write(n)
 		m.stop(n)
 		n.cfg.protocol = version

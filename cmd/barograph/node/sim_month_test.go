@@ -71,10 +71,7 @@ func TestMonthOfOperations(t *testing.T) {
 	if len(seeds) == 0 {
 		t.Parallel()
 		flags := map[string][]string{
-			"short":            {"-month.steps=" + shortMonth},
-			"short from 0.7.0": {"-month.steps=" + shortMonth, "-sim.seed=8"},
-			"short from 0.6.0": {"-month.steps=" + shortMonth, "-sim.seed=3"},
-			"short from 0.5.0": {"-month.steps=" + shortMonth, "-sim.seed=9"},
+			"short": {"-month.steps=" + shortMonth},
 		}
 		for _, seed := range failedMonths {
 			flags[fmt.Sprint(seed)] = []string{fmt.Sprint("-sim.seed=", seed)}
@@ -114,7 +111,6 @@ type month struct {
 	extraRetention time.Duration // is added to each of monthRetentions
 	crossedMerge   bool          // The nodes have merged a month that was not due at first.
 
-	previous  uint8        // the protocol version before the upgrade
 	settings  nodeSettings // what the operator deploys
 	machines  int          // how many there have been
 	absent    *simNode     // the member that stays down, or nil
@@ -135,8 +131,7 @@ func newMonth(t *testing.T, seed uint64) *month {
 		simulation: &simulation{fleet: newFleet(t, seed, shape{}), seed: seed, ledger: newBooks(), faults: rng},
 		backups:    monthBackups{disk: vfs.NewMem(), checked: map[string]bool{}},
 		backfills:  rand.New(rand.NewPCG(seed, 2)),
-		settings:   nodeSettings{protocol: protocol.Release040, retention: firstRetention},
-		previous:   protocol.Release040,
+		settings:   nodeSettings{protocol: protocol.Oldest, retention: firstRetention},
 		inFlag:     rng.IntN(2) == 0,
 	}
 	m.model.ledger = m.ledger

@@ -11,13 +11,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"testing"
 	"time"
 
 	"github.com/prometheus/common/model"
-	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/storage/chunk"
 )
 
@@ -35,45 +32,16 @@ var (
 	mergeDue     = mergingMonth.AddDate(0, 1, 1).Add(agedRawRetention)
 )
 
-// isAged reports whether the month of a seed has tiers, zones and users. Those that upgrade from 0.4.0 have none of these, because
-// expiry, size limits and empty files have other effects then.
-func isAged(seed uint64) bool { return startingRelease(seed) != protocol.Release040 }
-
-// startingRelease returns the protocol version from which the month of a seed upgrades. The remainders are chosen so that each of
-// failedMonths keeps the release with which it has failed.
-func startingRelease(seed uint64) uint8 {
-	switch seed % 11 {
-	case 5:
-		return protocol.Release040
-	case 2, 9, 10:
-		return protocol.Release050
-	case 3:
-		return protocol.Release060
-	case 8:
-		return protocol.Release070
-	}
-	return protocol.Release080
-}
-
-func TestFailedMonthsKeepTheirRelease(t *testing.T) {
-	for version, seeds := range map[uint8][]uint64{
-		protocol.Release040: {5, 9201},
-		protocol.Release050: {81059934, 72146747, 72146754, 444078380},
-		protocol.Release070: {352055701},
-	} {
-		for _, seed := range seeds {
-			require.Equal(t, version, startingRelease(seed), "seed %d", seed)
-		}
-	}
-}
+// isAged reports whether the month of a seed has tiers, zones and users. Some have none of these, because expiry, size limits and
+// empty files have other effects then.
+func isAged(seed uint64) bool { return seed%11 != 5 }
 
 // makeAged changes the settings before the first node starts.
 func (m *month) makeAged() {
 	m.aged = newAgedHistory(m.began)
 	m.ledger.onePerSeries = true
-	m.previous = startingRelease(m.seed)
 	m.extraRetention = agedExtraRetention
-	m.settings = nodeSettings{protocol: m.previous, retention: firstRetention + m.extraRetention}
+	m.settings.retention = firstRetention + m.extraRetention
 	m.model.retention = m.settings.retention
 	m.model.longestRetention = m.settings.retention
 }

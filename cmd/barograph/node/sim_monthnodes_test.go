@@ -13,7 +13,6 @@ import (
 
 	"github.com/prometheus/common/model"
 
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 )
 
@@ -86,7 +85,7 @@ func (m *month) delist(n *simNode) {
 // boot starts a node with the given settings.
 func (m *month) boot(n *simNode, s nodeSettings) {
 	n.cfg.protocol = s.protocol
-	n.cfg.Cluster.ReplaceByName = s.protocol != protocol.Release040
+	n.cfg.Cluster.ReplaceByName = true
 	n.cfg.Cluster.Join = nil
 	for _, other := range m.nodes {
 		n.cfg.Cluster.Join = append(n.cfg.Cluster.Join, net.JoinHostPort(other.cfg.Cluster.AdvertiseHost, "11015"))

@@ -41,10 +41,7 @@ func (m *month) upgradeAll() {
 }
 
 func (m *month) rollBack() {
-	if m.previous == protocol.Release040 { // It does not wait.
-		m.model.applyRetention(m.settings.retention)
-	}
-	m.settings.protocol = m.previous
+	m.settings.protocol = protocol.Oldest
 	m.deploy()
 }
 

@@ -54,8 +54,7 @@ var procedures = []procedure{
 	},
 	{
 		name: "roll-back", weight: 8, run: (*month).rollBack,
-		// Release 0.4.0 reads a replica as whole after a size limit has trimmed it.
-		possible: func(s plannedState) bool { return s.phase == onTrial && (s.aged || !s.trimmed) },
+		possible: func(s plannedState) bool { return s.phase == onTrial },
 		effect:   func(s *plannedState) { s.phase = notUpgraded },
 	},
 	{

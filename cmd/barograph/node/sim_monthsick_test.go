@@ -54,9 +54,7 @@ var sicknesses = func() (all []procedure) {
 			all = append(all, procedure{
 				name: fault.name + "@" + string(extent),
 				possible: func(s plannedState) bool {
-					// Witnesses need the durable change log, which release 0.4.0 could not read after a rollback.
-					hasWitnesses := s.aged || s.phase == upgradeFinal
-					return s.upgraded() && s.allWhole() && (hasWitnesses || fault.name != "revert-volume")
+					return s.upgraded() && s.allWhole()
 				},
 				run: func(m *month) {
 					m.awaitRest()

@@ -20,7 +20,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster"
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/ingest/feed/backup/restore"
@@ -249,14 +248,10 @@ func TestNotificationsNodeByNode(t *testing.T) {
 	testenv.NoRace(t)
 	notifying(t, func(t *testing.T, m, _ *simulation, w *simWebhook) {
 		last := m.nodes[len(m.nodes)-1]
-		m.nodes[0].cfg.protocol = protocol.Release030
 		w.configure(last)
 		m.startAll(m.nodes)
 		require.True(t, m.settle("the first start"))
 		time.Sleep(time.Minute)
-		require.Contains(t, m.call(http.MethodGet, "/api/v1/status/problems", ""), `"alertmanager-waits"`)
-
-		m.restartAll(func(n *simNode) { n.cfg.protocol = 0 })
 		m.fireUsual(w)
 		m.restartAll(func(n *simNode) { w.configure(n) })
 		m.restartAll(func(*simNode) {})

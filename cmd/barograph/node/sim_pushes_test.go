@@ -100,8 +100,8 @@ func (m *pushSimulation) skewClocks(rng *rand.Rand) {
 func (m *pushSimulation) mixVersions(rng *rand.Rand) {
 	outdated := 1 + rng.IntN(m.first-1)
 	for _, i := range rng.Perm(m.first)[:outdated] {
-		m.nodes[i].cfg.protocol = protocol.Release070
-		m.note("%s supports only the protocol of %s", m.nodes[i].name, protocol.Release(protocol.Release070))
+		m.nodes[i].cfg.protocol = protocol.Oldest
+		m.note("%s supports only the protocol of %s", m.nodes[i].name, protocol.Release(protocol.Oldest))
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
@@ -197,10 +198,10 @@ func (m *sending) replicasOf(n *simNode) int {
 	return replicas
 }
 
-// rollingUpgrade checks that a cluster of an earlier release sends nothing until that is enabled, and nothing older then.
+// rollingUpgrade checks that a cluster that 0.2.0 has created sends nothing until that is enabled, and nothing older then.
 func (m *sending) rollingUpgrade() {
 	for _, n := range m.nodes {
-		n.cfg.protocol = oldProtocol
+		n.cfg.protocol, n.cfg.createAs020 = protocol.Oldest, true
 	}
 	m.startReady()
 	c := steadyClient()

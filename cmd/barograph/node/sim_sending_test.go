@@ -12,7 +12,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/storage"
 	"github.com/barograph-db/barograph/storage/changes"
 	"github.com/barograph-db/barograph/storage/series"
@@ -62,7 +61,7 @@ func TestHintsAreNoWrites(t *testing.T) {
 func TestRemoteWriteDefaultOutlivesNodes(t *testing.T) {
 	testenv.NoRace(t)
 	simulateCatalog(t, func(t *testing.T) {
-		replace := func(version uint8, want string) {
+		replace := func(createAs020 bool, want string) {
 			m := newSimulationOf(t, 1, []shape{{nodes: 1, factor: 1, late: 2}}) // Of two nodes, the first would be the only voter.
 			all, first := m.nodes, m.nodes[0]
 			defer func() {
@@ -72,11 +71,11 @@ func TestRemoteWriteDefaultOutlivesNodes(t *testing.T) {
 			}()
 			text := "remote_write: [{url: 'http://central:9090/write'}]\nbarograph: {" + quiet + "}"
 			require.NoError(t, os.WriteFile(first.cfg.ConfigFile, []byte(text), 0o600))
-			m.nodes, first.cfg.protocol = all[:1], version
+			m.nodes, first.cfg.createAs020 = all[:1], createAs020
 			m.start(first)
 			require.True(t, m.settle("the first start"))
 			m.stop(first)
-			m.nodes, first.cfg.protocol = all, 0
+			m.nodes = all
 			m.startAll(all)
 			require.True(t, m.settle("the other nodes have joined"))
 			m.call(http.MethodPost, "/api/v1/cluster/drain?node="+first.name, "")
@@ -94,7 +93,7 @@ func TestRemoteWriteDefaultOutlivesNodes(t *testing.T) {
 			time.Sleep(10 * time.Second)
 			require.Contains(t, m.call(http.MethodGet, "/api/v1/status/remote_write", ""), `"state":"`+want+`"`)
 		}
-		replace(protocol.Release030-1, "disabled")
-		replace(0, "sending")
+		replace(true, "disabled")
+		replace(false, "sending")
 	})
 }

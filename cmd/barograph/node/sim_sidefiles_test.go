@@ -20,9 +20,9 @@ import (
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
-// sideFiles050 decodes the files in which release 0.5.0 refuses unknown fields, as that release does. Never add a field here:
-// write it only once the upgrade is finalized.
-var sideFiles050 = sideFileDecoders{
+// previousSideFiles decodes the files in which the previous release refuses unknown fields, as that release does. Never add a field
+// here: write it only once the upgrade is finalized.
+var previousSideFiles = map[string]func(text []byte) error{
 	"doubts.json": decodeAs[struct {
 		Version   upToVersion2
 		At, Epoch int64
@@ -32,13 +32,7 @@ var sideFiles050 = sideFileDecoders{
 		}
 		Lost []struct{ From, To int64 }
 	}],
-	"fill.json": decodeAs[struct {
-		Version  onlyVersion1
-		Replicas []struct{ Shard, Since uint64 }
-		Before   int64
-		Lost     []struct{ From, To int64 }
-	}],
-	"repair.json": decodeAs[struct {
+	"repair.json": withOptionalChecksum(decodeAs[struct {
 		Version onlyVersion1
 		Gaps    []struct {
 			From, To int64
@@ -46,14 +40,14 @@ var sideFiles050 = sideFileDecoders{
 			Parts    []string
 		}
 		Compared []struct{ First, Last, At int64 }
-	}],
+	}]),
 	"spread.json": decodeAs[struct {
 		Version onlyVersion1
 		Region  string
 		Epoch   uint64
 		Shards  []byte
 	}],
-	"horizon": decodeAs[struct {
+	"horizon": withOptionalChecksum(decodeAs[struct {
 		Version                          onlyVersion1
 		Before, Unrecorded, Acknowledged int64
 		Copied                           struct {
@@ -64,7 +58,7 @@ var sideFiles050 = sideFileDecoders{
 			Shards        []byte
 			Before, Epoch int64
 		}
-	}],
+	}]),
 	"role.json": decodeAs[struct {
 		Version                onlyVersion1
 		Number, Term           uint64
@@ -89,17 +83,13 @@ var sideFiles050 = sideFileDecoders{
 		Dir, Text string
 		Templates []struct{ Path, Text string }
 	}],
-}
-
-// sideFiles060 is the same for release 0.6.0. The files that it does not list are as in 0.5.0.
-var sideFiles060 = withFiles(sideFiles050, sideFileDecoders{
-	"fill.json": decodeAs[struct {
+	"fill.json": withOptionalChecksum(decodeAs[struct {
 		Version  onlyVersion1
 		Replicas []struct{ Shard, Since uint64 }
 		Before   int64
 		Lost     []struct{ From, To int64 }
 		Within   struct{ Mint, Prefix int64 }
-	}],
+	}]),
 	"addresses": decodeCheckedAs[struct {
 		AdvertiseHost string `json:"advertise_host"`
 		Nodes         map[string]struct{ Gossip, RPC netip.AddrPort }
@@ -133,10 +123,6 @@ var sideFiles060 = withFiles(sideFiles050, sideFileDecoders{
 			Hinted      []string
 		}
 	}],
-})
-
-// sideFiles070 is the same for release 0.7.0.
-var sideFiles070 = withFiles(sideFiles060, sideFileDecoders{
 	"membership": decodeCheckedAs[struct {
 		Cluster               string
 		CertFile              string `json:"tls_cert_file"`
@@ -145,32 +131,8 @@ var sideFiles070 = withFiles(sideFiles060, sideFileDecoders{
 		ServerName            string `json:"tls_server_name"`
 		Detached, Unconfirmed bool
 	}],
-})
-
-// sideFiles080 is the same for release 0.8.0, which also reads three of the earlier files with a checksum.
-var sideFiles080 = withFiles(sideFiles070, sideFileDecoders{
-	"fill.json":   withOptionalChecksum(sideFiles070["fill.json"]),
-	"repair.json": withOptionalChecksum(sideFiles070["repair.json"]),
-	"horizon":     withOptionalChecksum(sideFiles070["horizon"]),
-	"rescue":      decodeCheckedAs[struct{ Loss uint64 }],
-	"coverage":    decodeCheckedAs[struct{ Cluster, Replica json.RawMessage }],
-})
-
-// sideFilesOf has the decoders of each release, by its protocol version.
-var sideFilesOf = map[uint8]sideFileDecoders{
-	protocol.Release050: sideFiles050,
-	protocol.Release060: sideFiles060,
-	protocol.Release070: sideFiles070,
-	protocol.Release080: sideFiles080,
-}
-
-// sideFileDecoders has a decoder for each file name.
-type sideFileDecoders map[string]func(text []byte) error
-
-func withFiles(earlier, changed sideFileDecoders) sideFileDecoders {
-	all := maps.Clone(earlier)
-	maps.Copy(all, changed)
-	return all
+	"rescue":   decodeCheckedAs[struct{ Loss uint64 }],
+	"coverage": decodeCheckedAs[struct{ Cluster, Replica json.RawMessage }],
 }
 
 func decodeAs[T any](text []byte) error        { return durable.Decode(text, new(T)) }
@@ -212,18 +174,13 @@ type sideFileGuard struct {
 func (g *sideFileGuard) Rename(from, to string) error {
 	const maxBytes = 16 << 20
 	name := g.PathBase(to)
-	for version, decoders := range sideFilesOf {
-		decode := decoders[name]
-		if decode == nil {
-			continue
-		}
-
+	if decode := previousSideFiles[name]; decode != nil {
 		text, err := durable.Read(g.FS, from, maxBytes)
 		if err != nil {
 			return err
 		}
-		if err := decode(text); err != nil && !g.node.gate(version+1)() {
-			g.fleet.fail("the upgrade is not finalized, but %s can't read %s: %v: %s", protocol.Release(version), to, err, text)
+		if err := decode(text); err != nil && !g.node.gate(protocol.Current)() {
+			g.fleet.fail("the upgrade is not finalized, but the previous release can't read %s: %v: %s", to, err, text)
 		}
 		g.fleet.sideFiles.Store(name, true)
 	}
@@ -233,22 +190,18 @@ func (g *sideFileGuard) Rename(from, to string) error {
 func TestSideFilesStayReadable(t *testing.T) {
 	testenv.NoRace(t)
 	runOperations(t, map[string]operation{
-		"0.8.0": {4, 3, func(m *simulation) { m.writeEverySideFile(protocol.Release080) }},
-		"0.7.0": {4, 3, func(m *simulation) { m.writeEverySideFile(protocol.Release070) }},
-		"0.6.0": {4, 3, func(m *simulation) { m.writeEverySideFile(protocol.Release060) }},
-		"0.5.0": {4, 3, func(m *simulation) { m.writeEverySideFile(protocol.Release050) }},
-
-		"0.8.0 after a loss": {3, 1, (*simulation).writeSideFilesOfLoss},
+		"every file":   {4, 3, (*simulation).writeEverySideFile},
+		"after a loss": {3, 1, (*simulation).writeSideFilesOfLoss},
 	})
 }
 
-// writeEverySideFile gives sideFileGuard each file of a release to check, during an upgrade from that release.
-func (m *simulation) writeEverySideFile(from uint8) {
+// writeEverySideFile gives sideFileGuard each file to check, during an upgrade.
+func (m *simulation) writeEverySideFile() {
 	for i, n := range m.nodes {
 		n.cfg.Cluster.Zone = fmt.Sprint("z", i%3)
 		n.cfg.Cluster.Shards = monthShards
 	}
-	m.restartAs(from, 0)
+	m.restartAs(protocol.Oldest, 0)
 	m.fillTwoDays()
 	m.stopEach()
 	m.sideFiles.Clear()
@@ -266,27 +219,25 @@ func (m *simulation) writeEverySideFile(from uint8) {
 	time.Sleep(overNotice)
 	m.startReady()
 	m.dropOldDay(m.nodes[1], func() {})
-	if from >= protocol.Release060 {
-		m.writeSideFilesOf060()
-	}
+	m.writeSideFilesOfFaults()
 
 	// This file is on the real disk.
 	const savedRoutes = "alertmanager-config"
 	text, err := os.ReadFile(filepath.Join(m.nodes[0].cfg.Storage.Path, savedRoutes))
 	require.NoError(m.t, err)
-	require.NoError(m.t, sideFilesOf[from][savedRoutes](text))
+	require.NoError(m.t, previousSideFiles[savedRoutes](text))
 	m.sideFiles.Store(savedRoutes, true)
 
-	names := slices.Sorted(maps.Keys(sideFilesOf[from]))
+	names := slices.Sorted(maps.Keys(previousSideFiles))
 	m.requireWrittenDuringTrial(slices.DeleteFunc(names, func(name string) bool { return slices.Contains(sideFilesOfLoss, name) }))
 }
 
 // sideFilesOfLoss are left to a cluster without replicas, which can lose samples.
 var sideFilesOfLoss = []string{"rescue", "coverage"}
 
-// writeSideFilesOfLoss removes the only replica of some shards during an upgrade from 0.8.0, and takes a snapshot that lacks them.
+// writeSideFilesOfLoss removes the only replica of some shards during an upgrade, and takes a snapshot that lacks them.
 func (m *simulation) writeSideFilesOfLoss() {
-	m.restartAs(protocol.Release080, 0)
+	m.restartAs(protocol.Oldest, 0)
 	m.fillTwoDays()
 	m.restartAs(protocol.Current, 0)
 
@@ -312,8 +263,8 @@ func (m *simulation) requireWrittenDuringTrial(names []string) {
 	require.False(m.t, upgradeOf(m.nodes[0]).Finalized)
 }
 
-// writeSideFilesOf060 causes a deletion, a loss that no replica can repair, an alarm and a jump of the clock.
-func (m *simulation) writeSideFilesOf060() {
+// writeSideFilesOfFaults causes a deletion, a loss that no replica can repair, an alarm and a jump of the clock.
+func (m *simulation) writeSideFilesOfFaults() {
 	m.admin(m.nodes[0], "delete_series?match[]=none")
 
 	m.stopEach()

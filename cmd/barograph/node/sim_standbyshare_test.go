@@ -12,7 +12,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/storage"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
@@ -89,21 +88,6 @@ func TestStandbySharesThePulling(t *testing.T) {
 
 		c.copy.kill(c.rng, 0, c.copy.nodes[1])
 		c.replicateMetric("after")
-	})
-}
-
-func TestStandbyPullsOnOneNodeUntilFinalized(t *testing.T) {
-	testenv.NoRace(t)
-	simulateCatalog(t, func(t *testing.T) {
-		c := newStandbyOfOneNode(t, 3)
-		defer c.end()
-		for _, n := range c.copy.nodes {
-			n.cfg.protocol = protocol.Release040
-		}
-		c.startBothSites()
-
-		c.replicateMetric("m")
-		require.Equal(t, 1.0, c.copy.busiestShare("barograph_follow_samples_total"))
 	})
 }
 

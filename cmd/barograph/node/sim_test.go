@@ -203,7 +203,7 @@ func (m *simulation) run() {
 	defer webhook.close()
 	webhook.configure(m.nodes...)
 	var receiver *strictReceiver
-	if m.seed%2 == 1 && m.outdated == nil { // A cluster that an earlier release has helped to bootstrap does not send by default.
+	if m.seed%2 == 1 && m.outdated == nil { // A cluster that 0.2.0 has created does not send by default.
 		receiver = m.newReceiver("central")
 		defer receiver.close()
 		m.sendTo(receiver)
@@ -244,9 +244,6 @@ func (m *simulation) run() {
 	}
 	m.disturb()
 	m.heal()
-	if m.outdated != nil { // The upgrade was not among the faults, and backups need it.
-		m.upgrade()
-	}
 	pause(ctx, 5*time.Second)
 	stop()
 	clients.Wait()

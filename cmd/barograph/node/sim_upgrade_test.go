@@ -16,22 +16,16 @@ import (
 
 func TestUpgradeTrial(t *testing.T) {
 	testenv.NoRace(t)
-	operations := map[string]operation{
+	runOperations(t, map[string]operation{
 		"node down":  {3, 3, (*simulation).trialWithNodeDown},
-		"from 0.4.0": {1, 1, func(m *simulation) { m.trialOfStandaloneNode(protocol.Release040) }},
-		"two trials": {3, 3, (*simulation).upgradeDuringTrial},
+		"automatic":  {3, 3, (*simulation).trialEndsAfterADay},
+		"standalone": {1, 1, (*simulation).trialOfStandaloneNode},
 		"saved":      {3, 3, (*simulation).finalizationIsSaved},
 		"new":        {2, 2, (*simulation).newNodesAreFinalized},
-	}
-	for _, from := range []uint8{protocol.Release080, protocol.Release070, protocol.Release060, protocol.Release050} {
-		suffix := " from " + protocol.Release(from)
-		operations["automatic"+suffix] = operation{3, 3, func(m *simulation) { m.trialEndsAfterADay(from) }}
-		operations["standalone"+suffix] = operation{1, 1, func(m *simulation) { m.trialOfStandaloneNode(from) }}
-		operations["new, mixed"+suffix] = operation{3, 3, func(m *simulation) { m.newMixedCluster(from) }}
-		operations["converted"+suffix] = operation{1, 1, func(m *simulation) { m.convertedDuringTrial(from) }}
-		operations["recovery"+suffix] = operation{3, 3, func(m *simulation) { m.recoveryDuringTrial(from) }}
-	}
-	runOperations(t, operations)
+		"new, mixed": {3, 3, (*simulation).newMixedCluster},
+		"converted":  {1, 1, (*simulation).convertedDuringTrial},
+		"recovery":   {3, 3, (*simulation).recoveryDuringTrial},
+	})
 }
 
 // restartAs stops all nodes, lets some time pass, and starts them as a release.
@@ -47,19 +41,19 @@ func (m *simulation) restartAs(version uint8, after time.Duration) {
 
 func upgradeOf(n *simNode) upgrade.Status { return *n.running().node.upgradeStatus() }
 
-// A node that gossip has forgotten keeps an upgrade from being finalized, but turns no feature of 0.4.0 off.
+// A node that gossip has forgotten keeps an upgrade from being finalized, but turns no feature off.
 func (m *simulation) trialWithNodeDown() {
 	hook := m.newWebhook()
 	defer hook.close()
 	hook.configure(m.nodes...)
-	m.restartAs(protocol.Release040, 0)
+	m.restartAs(protocol.Oldest, 0)
 
 	all := m.nodes
 	m.stop(all[0])
 	m.nodes = all[1:]
 	m.restartAs(protocol.Current, 48*time.Hour)
 	m.fireUsual(hook)
-	require.Equal(m.t, upgrade.Status{Version: "0.4.0", WaitingFor: []string{"n0"}}, upgradeOf(all[1]))
+	require.Equal(m.t, upgrade.Status{Version: "0.8.0", WaitingFor: []string{"n0"}}, upgradeOf(all[1]))
 	require.Contains(m.t, m.clusterCommand(all[1], "finalize", http.StatusUnprocessableEntity), "n0")
 
 	m.nodes = all
@@ -77,8 +71,8 @@ func (m *simulation) trialWithNodeDown() {
 	}
 }
 
-func (m *simulation) trialEndsAfterADay(from uint8) {
-	m.restartAs(from, 0)
+func (m *simulation) trialEndsAfterADay() {
+	m.restartAs(protocol.Oldest, 0)
 	m.restartAs(protocol.Current, 0)
 	due := upgradeOf(m.nodes[0]).FinalizesAt
 	require.WithinDuration(m.t, time.Now().Add(24*time.Hour), due, time.Minute)
@@ -86,7 +80,7 @@ func (m *simulation) trialEndsAfterADay(from uint8) {
 	m.restartAs(protocol.Current, 24*time.Hour-11*time.Minute)
 	time.Sleep(time.Until(due) - time.Second)
 	for _, n := range m.nodes {
-		require.Equal(m.t, upgrade.Status{Version: protocol.Release(from), FinalizesAt: due}, upgradeOf(n))
+		require.Equal(m.t, upgrade.Status{Version: protocol.Release(protocol.Oldest), FinalizesAt: due}, upgradeOf(n))
 	}
 	time.Sleep(5 * time.Second)
 	for _, n := range m.nodes {
@@ -94,41 +88,14 @@ func (m *simulation) trialEndsAfterADay(from uint8) {
 	}
 }
 
-// The nodes that still run 0.8.0 finalize the upgrade to that release, unless an upgraded node objects. The trial of this one goes on.
-func (m *simulation) upgradeDuringTrial() {
-	m.restartAs(protocol.Release070, 0)
-	m.restartAs(protocol.Release080, 0)
-	old, upgraded := m.nodes[0], m.nodes[2]
-	restartUpgraded := func(finalize string) {
-		m.stop(upgraded)
-		upgraded.cfg.protocol, upgraded.cfg.Cluster.Finalize = protocol.Current, finalize
-		m.startReady()
-		time.Sleep(15 * time.Second) // A round of gossip.
-	}
-
-	restartUpgraded(config.FinalizeManually)
-	require.Zero(m.t, upgradeOf(old).FinalizesAt)
-	restartUpgraded("")
-	require.NotZero(m.t, upgradeOf(old).FinalizesAt)
-	require.Equal(m.t, "0.7.0", upgradeOf(upgraded).Version)
-
-	m.clusterCommand(upgraded, "finalize", http.StatusUnprocessableEntity)
-	m.clusterCommand(old, "finalize", http.StatusOK)
-	m.restartAs(protocol.Current, 48*time.Hour)
-	for _, n := range m.nodes {
-		require.Equal(m.t, "0.8.0", upgradeOf(n).Version)
-		require.WithinDuration(m.t, time.Now().Add(24*time.Hour), upgradeOf(n).FinalizesAt, time.Minute)
-	}
-}
-
-func (m *simulation) trialOfStandaloneNode(from uint8) {
+func (m *simulation) trialOfStandaloneNode() {
 	const week = 7 * 24 * time.Hour
 	n := m.standaloneNode()
-	m.restartAs(from, 0)
+	m.restartAs(protocol.Oldest, 0)
 	m.restartAs(protocol.Current, 0)
 
 	// The second attempt gets a whole day again.
-	m.restartAs(from, time.Hour)
+	m.restartAs(protocol.Oldest, time.Hour)
 	m.restartAs(protocol.Current, week)
 	require.WithinDuration(m.t, time.Now().Add(24*time.Hour), upgradeOf(n).FinalizesAt, time.Minute)
 
@@ -136,12 +103,8 @@ func (m *simulation) trialOfStandaloneNode(from uint8) {
 	m.restartAs(protocol.Current, week)
 	time.Sleep(11 * time.Minute)
 	require.False(m.t, upgradeOf(n).Finalized)
-	require.Contains(m.t, m.problemsOf(n), "roll back to "+protocol.Release(from))
-	if from == protocol.Release040 {
-		require.Contains(m.t, m.problemsOf(n), "without --cluster.finalize")
-	} else {
-		require.Empty(m.t, upgradeOf(n).RollbackSteps)
-	}
+	require.Contains(m.t, m.problemsOf(n), "roll back to "+protocol.Release(protocol.Oldest))
+	require.Empty(m.t, upgradeOf(n).RollbackSteps)
 
 	// One start without the flag can still be corrected.
 	n.cfg.Cluster.Finalize = ""
@@ -153,7 +116,7 @@ func (m *simulation) trialOfStandaloneNode(from uint8) {
 
 // An earlier release reads the saved version before it opens the storage, and Raft only afterwards.
 func (m *simulation) finalizationIsSaved() {
-	m.restartAs(protocol.Release080, 0)
+	m.restartAs(protocol.Oldest, 0)
 	m.restartAs(protocol.Current, 0)
 	requireSaved := func(n *simNode) {
 		saved, err := protocol.ReadCached(n.disk(), n.cfg.Storage.Path)
@@ -169,27 +132,27 @@ func (m *simulation) finalizationIsSaved() {
 }
 
 // A new cluster has the features of its oldest release.
-func (m *simulation) newMixedCluster(from uint8) {
-	m.nodes[2].cfg.protocol = from
+func (m *simulation) newMixedCluster() {
+	m.nodes[2].cfg.protocol = protocol.Oldest
 	m.startReady()
-	require.Equal(m.t, upgrade.Status{Version: protocol.Release(from), WaitingFor: []string{"n2"}}, upgradeOf(m.nodes[0]))
+	require.Equal(m.t, upgrade.Status{Version: protocol.Release(protocol.Oldest), WaitingFor: []string{"n2"}}, upgradeOf(m.nodes[0]))
 }
 
 // A standalone node that becomes a cluster keeps its version.
-func (m *simulation) convertedDuringTrial(from uint8) {
+func (m *simulation) convertedDuringTrial() {
 	clustered := m.nodes[0].cfg.Cluster
 	n := m.standaloneNode()
-	m.restartAs(from, 0)
+	m.restartAs(protocol.Oldest, 0)
 	m.put(n, time.Now(), 1)
 
 	n.cfg.Cluster = clustered
 	m.restartAs(protocol.Current, 0)
-	require.Equal(m.t, protocol.Release(from), upgradeOf(n).Version)
+	require.Equal(m.t, protocol.Release(protocol.Oldest), upgradeOf(n).Version)
 }
 
-// Raft gets the version back that it has lost. Otherwise a node that joins later would turn the features of that release off.
-func (m *simulation) recoveryDuringTrial(from uint8) {
-	m.restartAs(from, 0)
+// Raft gets the version back that it has lost. Otherwise a node that joins later would take the cluster for too old.
+func (m *simulation) recoveryDuringTrial() {
+	m.restartAs(protocol.Oldest, 0)
 	m.stopEach()
 	for _, n := range m.nodes {
 		require.NoError(m.t, n.mem.RemoveAll(filepath.Join(n.cfg.Storage.Path, "raft")))
@@ -199,7 +162,7 @@ func (m *simulation) recoveryDuringTrial(from uint8) {
 	chosen, _ := m.requestRecovery("")
 	m.stop(chosen)
 	m.startReady()
-	require.True(m.t, m.eventually(time.Minute, func() bool { return chosen.member().cluster.Group().Version() == from }))
+	require.True(m.t, m.eventually(time.Minute, func() bool { return chosen.member().cluster.Group().Version() == protocol.Oldest }))
 }
 
 func (m *simulation) newNodesAreFinalized() {

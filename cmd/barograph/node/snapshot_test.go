@@ -35,8 +35,8 @@ func TestRollbackOnASnapshot(t *testing.T) {
 		wantRelease  string
 	}{
 		"this release":      {protocol: protocol.Current, wantRelease: protocol.Release(protocol.Current)},
-		"before finalizing": {protocol: protocol.Release070, wantRelease: "0.7.0"},
-		"without a version": {protocol: protocol.Release070, lacksVersion: true, wantRelease: protocol.Release(protocol.Current)},
+		"before finalizing": {protocol: protocol.Oldest, wantRelease: "0.8.0"},
+		"without a version": {protocol: protocol.Oldest, lacksVersion: true, wantRelease: protocol.Release(protocol.Current)},
 	} {
 		t.Run(name, func(t *testing.T) {
 			restored := configOnASnapshot(t, c.protocol)

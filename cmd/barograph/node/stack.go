@@ -98,7 +98,6 @@ func (s *stack) components() []component {
 		{name: "membership", start: s.checkMembership},
 		{name: "disk checks", start: s.runFitness},
 		{name: "alarms", start: s.runAlarms},
-		{name: "version", start: s.readVersion},
 		{name: "storage", start: s.openStorage},
 		{name: "access control", start: s.recordUsers},
 		{name: "scopes", start: s.recordScopes},
@@ -213,6 +212,7 @@ func (n *Node) storageOptions() storage.Options {
 		FS:               n.cfg.disk,
 		Registerer:       n.registry,
 		Events:           n.storageEvents(),
+		Locked:           n.saveRaisedVersion,
 		Clock:            n.clock,
 		WALSync:          mode,
 		WALSegmentBytes:  n.cfg.segment,
@@ -281,11 +281,8 @@ func (s *stack) openPeers(c *scope) error {
 // origin returns the origin that a new ID of this node gets.
 func (s *stack) origin() cluster.Origin {
 	restored, err := s.db.Restored()
-	switch version := s.cfg.protocol; { // If it is set, the node acts as one of an earlier release.
-	case err != nil, !restored.IsZero(), hasSamples(s.db), version != 0 && version < protocol.Release030:
+	if err != nil || !restored.IsZero() || hasSamples(s.db) || s.cfg.createAs020 {
 		return cluster.Inherited
-	case version == protocol.Release030:
-		return cluster.Release030
 	}
 	return cluster.Release040
 }

@@ -57,6 +57,12 @@ const standaloneDir = "rules"
 
 func (n *Node) standalonePath() string { return n.cfg.disk.PathJoin(n.cfg.Storage.Path, standaloneDir) }
 
+// ranStandalone reports whether the data directory has the states of a standalone node.
+func (n *Node) ranStandalone() bool {
+	_, err := n.cfg.disk.Stat(n.standalonePath())
+	return err == nil
+}
+
 // openStandalone restores the states of a standalone node.
 func (n *Node) openStandalone(id placement.NodeID, s states, version uint8, reg prometheus.Registerer) (*peers.Standalone, error) {
 	standalone, err := peers.OpenStandalone(peers.StandaloneOptions{

@@ -21,15 +21,34 @@ const (
 	markerFile = storage.MarkerPrefix + "release"
 )
 
-// readVersion refuses a data directory of a later release before anything is written to it.
-func (s *stack) readVersion(*scope) (err error) {
-	if s.cachedVersion, err = protocol.ReadCached(s.cfg.disk, s.cfg.Storage.Path); err != nil {
-		return fmt.Errorf("--storage.path=%s: %w", s.cfg.Storage.Path, err)
+// readVersion refuses a data directory that is too new or too old. It runs before anything is written to it.
+func (n *Node) readVersion() (err error) {
+	fs, dir, flags := n.cfg.disk, n.cfg.Storage.Path, &n.cfg.Cluster
+	start := cluster.DescribeStart(fs, dir)
+	if start.Saved, err = protocol.ReadCached(fs, dir); err != nil {
+		return err
+	}
+	start.RanStandalone = n.ranStandalone()
+	start.Cluster, start.Confirmed = flags.Name, flags.ConfirmUpgrade
+	start.Manual, start.Detach = flags.Finalize == config.FinalizeManually, flags.Detach
+	if n.cachedVersion, err = start.Version(); err != nil {
+		return err
 	}
 
-	fs, dir := s.cfg.disk, s.cfg.Storage.Path
-	s.tenure = upgrade.ReadTenure(fs, fs.PathJoin(dir, tenureFile), s.cfg.release())
-	s.afterUnmarkedRelease = upgrade.ReadTenure(fs, fs.PathJoin(dir, markerFile), s.marker().Protocol).FirstStart
+	n.tenure = upgrade.ReadTenure(fs, fs.PathJoin(dir, tenureFile), n.cfg.release())
+	n.afterUnmarkedRelease = upgrade.ReadTenure(fs, fs.PathJoin(dir, markerFile), n.marker().Protocol).FirstStart
+	return nil
+}
+
+// saveRaisedVersion keeps releases before protocol.Oldest out of a data directory that is about to get newer formats. If the disk is
+// full, the Finalizer saves the version later.
+func (n *Node) saveRaisedVersion() error {
+	if n.cachedVersion.Former == nil {
+		return nil
+	}
+	if err := n.cachedVersion.Save(n.cfg.disk, n.cfg.Storage.Path); err != nil {
+		return fmt.Errorf("record the version of the data directory: %w", err)
+	}
 	return nil
 }
 
@@ -38,11 +57,11 @@ func (s *stack) readVersion(*scope) (err error) {
 func (s *stack) assumeSnapshotVersion() error {
 	restored, err := s.db.Restored()
 	isSnapshot := err != nil || !restored.IsZero()
-	if !isSnapshot || s.cachedVersion.Version != 0 || s.cfg.release() < protocol.Release080 {
+	if !isSnapshot || s.cachedVersion.OfFiles().Version != 0 {
 		return nil
 	}
 
-	s.cachedVersion = protocol.Cached{Version: s.cfg.release()}
+	s.cachedVersion = protocol.Cached{Version: s.cfg.release(), Former: &protocol.Cached{}}
 	if err := s.cachedVersion.Save(s.cfg.disk, s.cfg.Storage.Path); err != nil {
 		return fmt.Errorf("record the version of the snapshot: %w", err)
 	}
@@ -52,13 +71,13 @@ func (s *stack) assumeSnapshotVersion() error {
 // hasWrittenFiles reports whether a release from 0.8.0 on has run on the data directory, in the same cluster or standalone. Those write
 // horizon, repair.json and pushed-groups even if there is nothing to record, so a missing one has been lost.
 func (n *Node) hasWrittenFiles() bool {
-	version := n.cachedVersion.For(n.cfg.Cluster.Name)
+	version := n.cachedVersion.OfFiles().For(n.cfg.Cluster.Name)
 	return version >= protocol.Release080 || version != 0 && !n.tenure.FirstStart
 }
 
 // marker returns the content of markerFile.
 func (n *Node) marker() upgrade.Tenure {
-	return upgrade.Tenure{Protocol: min(n.tenure.Protocol, protocol.Release050), Since: n.tenure.Since}
+	return upgrade.Tenure{Protocol: protocol.Release050, Since: n.tenure.Since}
 }
 
 func (n *Node) saveTenure() error {
@@ -72,17 +91,19 @@ func (n *Node) saveTenure() error {
 // gate returns a function that reports whether a protocol version is in force. It works before the Raft group is open.
 func (n *Node) gate(version uint8) func() bool {
 	return func() bool {
+		if version <= protocol.Oldest {
+			return true
+		}
 		if c := n.versioned.Load(); c != nil {
 			return (*c).AllSupport(version)
 		}
-		name := n.cfg.Cluster.Name
-		return version <= n.cachedVersion.For(name) || name == "" && version <= protocol.Inferred
+		return version <= n.cachedVersion.For(n.cfg.Cluster.Name)
 	}
 }
 
 // standaloneVersion returns the version that a standalone node starts with. A new one has no release to go back to.
 func (s *stack) standaloneVersion(created bool) uint8 {
-	if created && s.origin() != cluster.Inherited && s.cfg.release() >= protocol.Recorded {
+	if created && s.origin() != cluster.Inherited {
 		return s.cfg.release()
 	}
 	if s.guard.IsDetached() || s.guard.Cluster() != "" { // Its data is in the formats of its former cluster.
@@ -95,9 +116,6 @@ func (s *stack) standaloneVersion(created bool) uint8 {
 func (s *stack) runFinalizer(c *scope) error {
 	if err := s.saveTenure(); err != nil {
 		s.logger.Warn("Could not record when this release was first started; the next start counts instead", "err", err)
-	}
-	if s.cfg.release() < protocol.Recorded {
-		return nil
 	}
 
 	versioned := *s.versioned.Load()

@@ -177,6 +177,19 @@ func (l *list) silent(n *cluster.NodeStatus) {
 	l.add(p)
 }
 
+// incompatible adds a node that gossips, but can't be called. A member keeps its shards meanwhile, since it does not count as dead.
+func (l *list) incompatible(n *cluster.NodeStatus) {
+	p := Problem{
+		ID: "node-incompatible", Node: n.Name,
+		Text: fmt.Sprintf("%s runs %s, which has no protocol version in common with this node.", n.Name, n.Software),
+		Mend: "Upgrade the older of the two nodes to the release of the other.",
+	}
+	if n.Replicas > 0 {
+		p.Text += " Its replicas get no samples, and are not replaced while it runs."
+	}
+	l.add(p)
+}
+
 // nodes adds the nodes that are down, do not answer, are not in the cluster or may lack samples.
 func (l *list) nodes() {
 	if l.Standalone {
@@ -186,6 +199,8 @@ func (l *list) nodes() {
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
 		switch {
+		case n.Incompatible && n.Health == "alive":
+			l.incompatible(n)
 		case n.State == "outside":
 			l.outside(n)
 		case n.Health == "left":
@@ -280,12 +295,6 @@ func (l *list) isDown(n *cluster.NodeStatus, p Problem) {
 func (l *list) outside(n *cluster.NodeStatus) {
 	switch {
 	case n.Health != "alive": // It was removed.
-	case n.Incompatible:
-		l.add(Problem{
-			ID: "node-incompatible", Node: n.Name,
-			Text: fmt.Sprintf("%s runs %s, which has no protocol version in common with this node.", n.Name, n.Software),
-			Mend: "Upgrade the older of the two nodes to a release that supports both versions.",
-		})
 	case n.BringsSamples:
 		l.add(Problem{
 			ID: "node-outside", Node: n.Name,

@@ -160,6 +160,7 @@ func TestList(t *testing.T) {
 		},
 		{"versions", func(_ *Known, n2, _ *cluster.NodeStatus) { n2.Software = "1.3.0" }, []string{"info versions-differ "}, "n1 and n3 run 1.2.0 and n2 runs 1.3.0."},
 		{"region", func(_ *Known, n2, _ *cluster.NodeStatus) { n2.Region = "us" }, []string{"warning node-region n2"}, "--cluster.region=us"},
+		{"incompatible member", func(_ *Known, n2, _ *cluster.NodeStatus) { n2.Incompatible = true }, []string{"critical node-incompatible n2"}, "Upgrade the older"},
 		{"incompatible", func(_ *Known, n2, _ *cluster.NodeStatus) { n2.State, n2.Incompatible = "outside", true }, []string{"critical node-incompatible n2", "warning too-few-nodes "}, "Upgrade the older"},
 		{"samples", func(_ *Known, n2, _ *cluster.NodeStatus) { n2.State, n2.BringsSamples = "outside", true }, []string{"warning node-outside n2", "warning too-few-nodes "}, "barograph import"},
 		{"outside", func(_ *Known, n2, _ *cluster.NodeStatus) { n2.State = "outside" }, []string{"warning node-outside n2", "warning too-few-nodes "}, "has not been added"},

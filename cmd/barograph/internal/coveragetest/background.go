@@ -91,7 +91,7 @@ func (r reading) restore() outcome {
 	if newest.Manifest.Coverage.Complete() {
 		partial = 0
 	}
-	if !r.opts.Mixed && !poll(r.patience, func() bool { return r.metric("barograph_backup_partial") == partial }) {
+	if !poll(r.patience, func() bool { return r.metric("barograph_backup_partial") == partial }) {
 		return unexpected("has a wrong barograph_backup_partial")
 	}
 

@@ -5,5 +5,5 @@
 // the readers that keep their results must have all samples.
 //
 // The test uses only flags, configuration files, HTTP and the packages of the commands. So the same test runs on simulated nodes,
-// in package node, and on processes beside those of release 0.5.0, in package e2e.
+// in package node, and on processes beside those of the previous release, in package e2e.
 package coveragetest

@@ -156,10 +156,6 @@ func (r reading) classifyResponse(resp response, count func() (int, error)) outc
 func (r reading) classifyJSON(resp response, data any, count func() int) outcome {
 	body := envelope{Data: data}
 	err := json.Unmarshal(resp.body, &body)
-	if r.node.Old && resp.err == nil {
-		return r.classify(count(), coverage.FromWarnings(body.Warnings...))
-	}
-
 	got := r.classifyResponse(resp, func() (int, error) { return count(), err })
 	if (got == whole || got == warns) && got != r.classifyEnvelope(count(), body) {
 		return unexpected("%s in its header, but its body is %s", got, resp.body)

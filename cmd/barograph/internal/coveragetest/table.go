@@ -123,7 +123,7 @@ func (r reading) check(column int, names ...string) {
 	readers.Wait()
 }
 
-// checkAcrossReleases has a region of 0.5.0 read this release, and the clients of this release read a node of 0.5.0.
+// checkAcrossReleases has a region of the previous release read this release, and the clients of this release read a node of the previous release.
 func (r reading) checkAcrossReleases(column int) {
 	r.observer = r.startObserver(r.home, true)
 	r.check(column, "other region")

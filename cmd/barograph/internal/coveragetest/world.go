@@ -30,7 +30,7 @@ const (
 // Process describes one run of a node.
 type Process struct {
 	Name string
-	// Old asks for release 0.5.0.
+	// Old asks for the previous release.
 	Old bool
 	// Clustered is set unless the node is standalone.
 	Clustered bool
@@ -55,7 +55,7 @@ type Options struct {
 	Backups bucket.Config
 	// Patience is how long a reader is watched that is expected to wait.
 	Patience time.Duration
-	// Mixed runs release 0.5.0 on one node of each cluster, at the other site, and in other regions.
+	// Mixed runs the previous release on one node of each cluster, at the other site, and in other regions.
 	Mixed bool
 }
 
