@@ -10,7 +10,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cmd/barograph/access/oidc"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 )
@@ -27,10 +26,10 @@ func TestNewSettingsHaveRollbackSteps(t *testing.T) {
 	all := settingNames(t)
 	for _, s := range config.AddedSettings() {
 		require.Contains(t, all, s.Name)
-		require.Equal(t, covered[s.Name], s.Since <= protocol.Release080, "%s has the wrong release", s.Name)
+		require.False(t, covered[s.Name], "%s is not new", s.Name)
 		for _, name := range all {
 			// The step for a new section covers its keys.
-			inNewSection := s.Since > protocol.Release080 && strings.HasPrefix(name, "barograph.") && strings.HasPrefix(name, s.Name+".")
+			inNewSection := strings.HasPrefix(name, "barograph.") && strings.HasPrefix(name, s.Name+".")
 			if name == s.Name || inNewSection {
 				covered[name] = true
 			}

@@ -257,15 +257,3 @@ func (a *Alertmanager) Status() Status {
 	}
 	return status
 }
-
-// RollbackSteps returns a sentence for each reason why release 0.4.0 would refuse the configuration, and send nothing.
-func (a *Alertmanager) RollbackSteps() []string {
-	switch s := a.setup.Load(); {
-	case s.config == nil:
-		return nil
-	case s.err != nil:
-		return []string{"Correct alertmanager.yml, because 0.4.0 does not fall back on the last valid one."}
-	default:
-		return s.config.rollbackSteps
-	}
-}

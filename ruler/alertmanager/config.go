@@ -59,9 +59,7 @@ type Config struct {
 	// receiverLabels has a set for each receiver.
 	receiverLabels map[string]model.LabelSet
 	// failingTemplates counts the warnings about templates.
-	failingTemplates int
-	// rollbackSteps name what release 0.4.0 would refuse.
-	rollbackSteps      []string
+	failingTemplates   int
 	clientCertificates []secretfile.ClientCertificate
 }
 

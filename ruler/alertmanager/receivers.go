@@ -98,7 +98,6 @@ func (c *Config) buildReceivers(opts *Options, lists []integrationList) error {
 			problems = append(problems, fmt.Errorf("receiver %q: %w", r.Name, err))
 		case err != nil: // Alertmanager does not build it at all.
 			c.warn("receiver %q, which no route uses: %v", r.Name, err)
-			c.addRollbackStep(fmt.Sprintf("Correct or remove the receiver %q in alertmanager.yml, because 0.4.0 refuses it.", r.Name))
 		}
 	}
 
@@ -113,12 +112,6 @@ func (c *Config) buildReceivers(opts *Options, lists []integrationList) error {
 		}
 	}
 	return errors.Join(problems...)
-}
-
-func (c *Config) addRollbackStep(step string) {
-	if !slices.Contains(c.rollbackSteps, step) {
-		c.rollbackSteps = append(c.rollbackSteps, step)
-	}
 }
 
 // settingsOf returns a digest that is equal for entries with the same keys and values, however they are formatted.

@@ -64,11 +64,6 @@ func (c *Config) buildRobots(list integrationList, logger *slog.Logger, opts []c
 
 		to := c.addIntegration(receiver, notify.NewIntegration(n, n, list.kind, i, receiver))
 		to.robot, to.maxSends = n.robot, 1 // One at a time, so that the most urgent goes first at the rate limit.
-		for pair := range slices.Chunk(list.value.Content[i].Content, 2) {
-			if key := pair[0].Value; key == "timeout" || strings.HasPrefix(key, "at_") {
-				c.addRollbackStep("Remove the key " + key + " from the robots in alertmanager.yml, because 0.4.0 refuses it.")
-			}
-		}
 	}
 	return nil
 }

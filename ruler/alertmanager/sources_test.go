@@ -38,7 +38,6 @@ func TestStartWithAnInvalidFile(t *testing.T) {
 		r.start().stop()
 		n := r.start()
 		require.Error(r.t, n.Status().ConfigErr)
-		require.Len(r.t, n.RollbackSteps(), 1)
 		r.requireText("valid")
 
 		require.NoError(r.t, os.Truncate(saved, info.Size()/2))

@@ -193,19 +193,6 @@ func (s *Settings) AllowsAll(name string) bool {
 	return slices.ContainsFunc(s.restrictions(), func(u restriction) bool { return u.name == name && (*u.scope).isAll() })
 }
 
-// RollbackSteps returns a sentence for each scope that must change before release 0.4.0 is started again. s may be nil.
-func (s *Settings) RollbackSteps() (steps []string) {
-	for _, name := range s.Restored() {
-		steps = append(steps, fmt.Sprintf("Write the scope of user %q into barograph.access, because 0.4.0 ignores the recorded one.", name))
-	}
-	for _, u := range s.restrictions() {
-		if (*u.scope).isAll() {
-			steps = append(steps, fmt.Sprintf("Remove `scope: all` from user %q, because 0.4.0 refuses it.", u.name))
-		}
-	}
-	return steps
-}
-
 // explain adds the origin of a restored scope to an error in a user's entry.
 func (s *Settings) explain(name string, err error) error {
 	if slices.Contains(s.restored, name) {

@@ -50,8 +50,8 @@ type Flags struct {
 
 	// given records the flags that were set, even to an empty value, as happens with an unset shell variable.
 	given struct {
-		configFile, webConfigFile, pushAddress, zeroRetention, retentionConfirm bool
-		retentionSize                                                           string // as it is written
+		configFile, webConfigFile, pushAddress, zeroRetention bool
+		retentionSize                                         string // as it is written
 	}
 }
 
@@ -183,7 +183,7 @@ func (c *Flags) Register(cmd *kingpin.CmdClause) {
 	cmd.Flag("storage.retention-size", "Maximum size of the data on disk. The oldest data is deleted first. 0 lifts the limit. Default: barograph.retention.size, or the recorded size, or no limit.").
 		PlaceHolder("SIZE").SetValue(sizeFlag{&c.Storage.RetentionSize, &c.given.retentionSize})
 	cmd.Flag("storage.retention-confirm", "Apply a shorter retention at once, if it is this one. The value is written like that of --storage.retention, or is a size or a percentage, or both with a comma between them.").
-		PlaceHolder("VALUE").IsSetByUser(&c.given.retentionConfirm).SetValue(&c.Storage.RetentionConfirm)
+		PlaceHolder("VALUE").SetValue(&c.Storage.RetentionConfirm)
 	cmd.Flag("storage.wal-sync", "When to sync the write-ahead log to disk: batch (before a write is acknowledged), interval (within a second after it) or off (left to the operating system).").
 		Default("batch").EnumVar(&c.Storage.WALSync, "batch", "interval", "off")
 	cmd.Flag("storage.out-of-order-window", "How much older a sample may be than the newest sample of its series. Default: the longest retention.").

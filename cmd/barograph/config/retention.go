@@ -48,15 +48,11 @@ type RetentionSettings struct {
 	SizeLacksUnit bool
 	// Malformed is the error in storage.tsdb.retention, if there is one.
 	Malformed string
-	// ConfirmGiven is set even if --storage.retention-confirm is empty.
-	Confirm      RetentionConfirmation
-	ConfirmGiven bool
+	Confirm   RetentionConfirmation
 
 	// OnOldData and OnNewData are what release 0.4.0 makes of the same settings; a Time of 0 is its default. It lets
 	// storage.tsdb.retention delete only from a data directory and a cluster that no earlier release has created.
 	OnOldData, OnNewData Retention
-	// RefusedBy040 describes the values of Prometheus' keys and flags with which release 0.4.0 does not start.
-	RefusedBy040 []string
 }
 
 // WithDefaults returns the retention that the settings give a new standalone node.
@@ -70,17 +66,11 @@ func (s RetentionSettings) WithDefaults() Retention {
 func (c *Flags) RetentionSettings(f *File) RetentionSettings {
 	s := RetentionSettings{
 		Malformed: f.tsdb.malformed, Confirm: c.Storage.RetentionConfirm,
-		ConfirmGiven: c.given.retentionConfirm || c.Storage.RetentionConfirm != RetentionConfirmation{},
-		OnOldData:    c.retentionIn040(f, false), OnNewData: c.retentionIn040(f, true),
+		OnOldData: c.retentionIn040(f, false), OnNewData: c.retentionIn040(f, true),
 	}
 	c.collectTimes(f, &s)
 	c.collectSizes(f, &s)
 
-	for _, cause := range []string{f.tsdb.refusedBy040, c.Storage.Prometheus.size.refusedBy040("--storage.tsdb.retention.size")} {
-		if cause != "" {
-			s.RefusedBy040 = append(s.RefusedBy040, cause)
-		}
-	}
 	return s
 }
 
@@ -143,7 +133,7 @@ func (c *Flags) retentionIn040(f *File, newData bool) Retention {
 
 	own := f.Barograph.Retention
 	r := Retention{Time: cmp.Or(times.Raw, f.written.time), Tiers: cmp.Or(times.Tiers, own.Tiers), Size: cmp.Or(size, own.Size)}
-	if f.tsdb.refusedBy040 != "" {
+	if f.tsdb.refusedBy040 {
 		return r
 	}
 

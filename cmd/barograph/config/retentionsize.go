@@ -61,12 +61,9 @@ func (s writtenSize) lacksUnit() bool {
 	return err == nil && s.Bytes > 0 && n < minBareSize
 }
 
-// refusedBy040 says how to write a size that has several units, which release 0.4.0 refuses. It returns "" for other sizes.
-func (s writtenSize) refusedBy040(setting string) string {
-	if s.text == "" || new(Bytes).Set(s.text) == nil {
-		return ""
-	}
-	return fmt.Sprintf("write %s as %s", setting, s.RetentionSize)
+// refusedBy040 reports whether a size has several units, which release 0.4.0 refuses.
+func (s writtenSize) refusedBy040() bool {
+	return s.text != "" && new(Bytes).Set(s.text) != nil
 }
 
 // parsePrometheusSize reads a size. Like Prometheus, it also accepts several units, as in 1GB512MB.

@@ -38,8 +38,9 @@ type tsdbSection struct {
 	size, percentage writtenSize
 
 	// malformed is the first error. The valid keys beside it apply. Release 0.3.0 has loaded such files, so they must still load.
-	malformed    string
-	refusedBy040 string
+	malformed string
+	// refusedBy040 is set if release 0.4.0 has refused the file, and so has not applied its retention.
+	refusedBy040 bool
 	// unused are the keys that have no effect.
 	unused []string
 }
@@ -73,7 +74,7 @@ func (t *tsdbSection) read(key string, n *yaml.Node) {
 		err = t.time.Set(n.Value)
 	case tsdbRetentionKey + ".size":
 		t.size, err = parsePrometheusSize(n.Value)
-		t.refusedBy040 = cmp.Or(t.refusedBy040, t.size.refusedBy040(key))
+		t.refusedBy040 = t.refusedBy040 || t.size.refusedBy040()
 	case tsdbRetentionKey + ".percentage":
 		t.percentage, err = parsePercentage(n.Value)
 	default:
@@ -83,10 +84,9 @@ func (t *tsdbSection) read(key string, n *yaml.Node) {
 		return
 	}
 
-	text := fmt.Sprintf("line %d: %s: %s", n.Line, key, err)
-	t.malformed = cmp.Or(t.malformed, text)
-	if key != tsdbRetentionKey+".percentage" { // That release does not read it.
-		t.refusedBy040 = text
+	t.malformed = cmp.Or(t.malformed, fmt.Sprintf("line %d: %s: %s", n.Line, key, err))
+	if key != tsdbRetentionKey+".percentage" { // Release 0.4.0 does not read it.
+		t.refusedBy040 = true
 	}
 }
 

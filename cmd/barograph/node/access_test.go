@@ -15,7 +15,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/loopback"
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cluster/trust/trusttest"
 	"github.com/barograph-db/barograph/cmd/barograph/access"
 	"github.com/barograph-db/barograph/storage"
@@ -221,10 +220,8 @@ func TestStartWithoutAScope(t *testing.T) {
 	}
 	require.False(t, seesAll())
 	require.Contains(t, r.problem("scope-recorded").Text, `user "pay"`)
-	require.Equal(t, []string{`Write the scope of user "pay" into barograph.access, because 0.4.0 ignores the recorded one.`}, r.node.rollbackSteps(protocol.Release040))
 
 	r.reloadWith(unscoped + "        scope: all\n")
 	require.True(t, seesAll())
 	r.problem("")
-	require.Equal(t, []string{"Remove `scope: all` from user \"pay\", because 0.4.0 refuses it."}, r.node.rollbackSteps(protocol.Release040))
 }

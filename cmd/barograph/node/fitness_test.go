@@ -16,7 +16,6 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cmd/barograph/internal/fitness"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
@@ -73,6 +72,5 @@ func TestDiskStallTimeoutFlag(t *testing.T) {
 	require.EqualError(t, err, "--cluster.disk-stall-timeout=5s: must be at least 20s, or 0 to disable the exit")
 
 	require.NoError(t, cfg.Cluster.DiskStallTimeout.Set("0"))
-	steps := start(t, cfg).node.rollbackSteps(protocol.Release050)
-	require.Equal(t, []string{"Start 0.5.0 without --cluster.disk-stall-timeout, which it does not know."}, steps)
+	require.NoError(t, start(t, cfg).stop())
 }

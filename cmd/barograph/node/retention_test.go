@@ -11,7 +11,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/storage"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
@@ -59,7 +58,6 @@ func TestOnlyAConfirmedRetentionDeletesAtOnce(t *testing.T) {
 	r.reloadWith(yearRetention)
 	require.Equal(t, http.StatusOK, r.writeAged(90))
 	require.True(t, survives())
-	require.Empty(t, r.node.rollbackSteps(protocol.Release040))
 
 	// Without the setting, a rule may still be as long as the recorded time.
 	restart("barograph: {retention: {rules: [{match: other, keep: 100d}]}}")
@@ -79,7 +77,6 @@ func TestOnlyAConfirmedRetentionDeletesAtOnce(t *testing.T) {
 	p := r.problem("retention-shortened")
 	require.Regexp(t, `shortens from 1y to 10d\. It will then delete or downsample its samples from 20\S+ to 20`, p.Text)
 	require.Contains(t, p.Mend, "--storage.retention-confirm=10d")
-	require.Equal(t, []string{"Set --storage.retention=1y, because 0.4.0 would apply 10d at once."}, r.node.rollbackSteps(protocol.Release040))
 
 	require.NoError(t, cfg.Storage.RetentionConfirm.Set("10d"))
 	restart(shortRetention)

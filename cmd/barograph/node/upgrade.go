@@ -121,7 +121,7 @@ func (s *stack) runFinalizer(c *scope) error {
 	versioned := *s.versioned.Load()
 	opts := upgrade.Options{
 		Cluster: versioned, Name: s.cfg.Cluster.Name, Manual: s.cfg.Cluster.Finalize == config.FinalizeManually,
-		Protocol: s.cfg.release(), RollbackSteps: func() []string { return s.allRollbackSteps(versioned.Version()) },
+		Protocol: s.cfg.release(), RollbackSteps: func() []string { return config.RollbackSteps(&s.cfg.Flags, s.file.Load()) },
 		Dir: s.cfg.Storage.Path, FS: s.cfg.disk, Cached: s.cachedVersion, Tenure: s.tenure, Clock: s.clock, Logger: s.logger,
 	}
 	if s.member != nil {
@@ -143,13 +143,4 @@ func (n *Node) upgradeStatus() *upgrade.Status {
 		return new(finalizer.Status())
 	}
 	return nil
-}
-
-// allRollbackSteps adds the steps that depend on the replicated state to those of the node's settings.
-func (s *stack) allRollbackSteps(to uint8) []string {
-	steps := s.rollbackSteps(to)
-	if s.backup != nil && to < protocol.Release080 {
-		steps = append(steps, s.backup.RollbackSteps()...)
-	}
-	return steps
 }

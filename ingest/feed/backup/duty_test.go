@@ -95,14 +95,12 @@ func TestShorterKeepWaitsForADay(t *testing.T) {
 
 		restartWith(0)
 		require.Equal(t, long, n.backup.election().keep)
-		require.Equal(t, []string{"Set barograph.backup.keep to 1y, or an earlier release prunes older backups at once."}, n.backup.RollbackSteps())
 
 		// A mistake is corrected in time, and the next one waits for a day of its own.
 		restartWith(short)
 		time.Sleep(20 * time.Hour)
 		restartWith(long)
 		require.Nil(t, n.backup.Votes().Shortening)
-		require.Empty(t, n.backup.RollbackSteps())
 		due := time.Now().Add(shorteningDelay)
 		restartWith(short)
 		time.Sleep(12 * time.Hour)

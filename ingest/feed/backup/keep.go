@@ -2,11 +2,8 @@ package backup
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"time"
-
-	"github.com/prometheus/common/model"
 
 	"github.com/barograph-db/barograph/ingest/feed/backup/archive"
 )
@@ -62,15 +59,6 @@ func inferKeep(h archive.History, keep time.Duration, now int64) keepRecord {
 		return keepRecord{}
 	}
 	return keepRecord{InForce: ((now-oldest)/day + 1) * day}
-}
-
-// RollbackSteps says what to change on this node before it goes back to release 0.7.0, which applies its own Keep at once.
-func (b *Backup) RollbackSteps() []string {
-	d, inForce := b.destination.Load(), b.committedCheckpoint().Keep.inForce()
-	if d == nil || cmp.Or(d.Keep, DefaultKeep) >= inForce {
-		return nil
-	}
-	return []string{fmt.Sprintf("Set barograph.backup.keep to %s, or an earlier release prunes older backups at once.", model.Duration(inForce))}
 }
 
 // Shortening is a shorter Keep that has not taken effect yet.

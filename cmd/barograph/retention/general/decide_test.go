@@ -274,26 +274,3 @@ func TestJoin(t *testing.T) {
 		})
 	}
 }
-
-func TestRollbackSteps(t *testing.T) {
-	for name, tc := range map[string]struct{ record, args, file, want string }{
-		"default":        {record: "30d"},
-		"all is written": {record: "1y", args: timeFlag + "1y" + sizeFlag + "1GB"},
-		"recorded time":  {record: "30d,5m:1y", want: "Set --storage.retention=30d,5m:1y, because 0.4.0 would apply 30d at once."},
-		"pending":        {record: "1y", args: timeFlag + "10d", want: "Set --storage.retention=1y, because 0.4.0 would apply 10d at once."},
-		"their order":    {record: "1y", args: promTime + "15d", file: tsdb("time: 1y"), want: "Set --storage.retention=1y, because 0.4.0 would apply 15d at once."},
-		"recorded size":  {record: "30d,1.5GB", want: "Set --storage.retention-size=1536MiB, because 0.4.0 would have no size limit."},
-		"percentage":     {record: "1y", file: tsdb("time: 1y, percentage: 80, size: 1GB"), want: "Set --storage.retention-size=80GiB, because 0.4.0 would apply 1GiB at once."},
-		"no unit":        {record: "30d", args: sizeFlag + "500", want: "Remove the retention size of 500B from the flags and the configuration file, because 0.4.0 would apply it at once."},
-		"confirm":        {record: "30d", args: confirmFlag, want: "Remove --storage.retention-confirm, which 0.4.0 refuses."},
-		"several units":  {record: "100y", args: promSize + "1GB512MB", want: "Correct a setting that 0.4.0 refuses: write --storage.tsdb.retention.size as 1536MiB."},
-		"malformed":      {record: "30d", file: malformed, want: "Correct a setting that 0.4.0 refuses: line 1: storage.tsdb.retention: it must be a mapping (key: value) that has each key once."},
-	} {
-		t.Run(name, func(t *testing.T) {
-			s := situationOf(t, tc.args, tc.file, raw(20))
-			s.newData = true
-			r, _ := decide(recordOf(t, tc.record), s)
-			require.Equal(t, tc.want, strings.Join(rollbackSteps(r, s), " "))
-		})
-	}
-}
