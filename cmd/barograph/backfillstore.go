@@ -41,8 +41,6 @@ func openResultStore(ctx context.Context, s streams, node *rulesNode, config *se
 		return err
 	})
 	switch {
-	case errors.Is(err, bulk.ErrUnsupported): // Such a release does not relabel.
-		return store, nil
 	case err != nil:
 		return nil, fmt.Errorf("backfill: %w", err)
 	case !needsChunks(target, config, time.Since(time.UnixMilli(from))):

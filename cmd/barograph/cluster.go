@@ -167,9 +167,6 @@ func (c *clusterClient) printWarnings(s streams) {
 // act has the cluster do something that concerns no single node.
 func (c *clusterClient) act(s streams, action, done string) error {
 	if err := c.do(context.Background(), http.MethodPost, "cluster/"+action, nil, nil); err != nil {
-		if errors.As(err, new(*standaloneError)) && c.do(context.Background(), http.MethodGet, "cluster/status", nil, nil) == nil {
-			return fmt.Errorf("that node does not offer cluster %s; it may run an earlier release", action)
-		}
 		return err
 	}
 	_, err := fmt.Fprintln(s.out, done)
@@ -217,11 +214,7 @@ func (c *clusterClient) recover(s streams) error {
 }
 
 func (c *clusterClient) undrain(s streams) error {
-	err := c.change(s, "undrain", "%s is active, and gets its share of the shards. See barograph cluster status.\n")
-	if errors.As(err, new(*standaloneError)) && c.statusBefore().Cluster != "" {
-		return errors.New("that node runs a release before 0.7.0; send the command to an upgraded node")
-	}
-	return err
+	return c.change(s, "undrain", "%s is active, and gets its share of the shards. See barograph cluster status.\n")
 }
 
 func (c *clusterClient) drain(s streams) error {
@@ -374,8 +367,7 @@ func (c *clusterClient) print(ctx context.Context, w io.Writer, s *cluster.Statu
 	return nil
 }
 
-// problems returns the problems that the node reports. A node of an older version reports none: then they are derived
-// from its status.
+// problems returns the problems that the node reports. If that request fails, they are derived from its status.
 func (c *clusterClient) problems(ctx context.Context, s *cluster.Status) []problems.Problem {
 	var told struct{ Problems []problems.Problem }
 	if err := c.do(ctx, http.MethodGet, "status/problems", nil, &told); err == nil {

@@ -78,7 +78,6 @@ CRITICAL, for 1m30s: c\x1b is dead.
 	require.NotContains(t, b.String(), "whole", "the text does not contradict a problem from some seconds ago")
 }
 
-// An older node does not list its problems, so they are derived from its status.
 func TestCommandsOfProblemsKeepTheirArguments(t *testing.T) {
 	for told, want := range map[string]string{
 		"rm -r /data/snapshots/a":                                         "rm -r /data/snapshots/a",
@@ -90,7 +89,7 @@ func TestCommandsOfProblemsKeepTheirArguments(t *testing.T) {
 	}
 }
 
-func TestProblemsOfAnOlderNode(t *testing.T) {
+func TestProblemsFromTheStatus(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/api/v1/cluster/status" {
 			http.NotFound(w, r)

@@ -84,9 +84,6 @@ func (p *promotion) run(s streams) error {
 		return err
 	}
 	printStandby(s.out, st, time.Now())
-	if st.Upgrade == nil && st.Standby.Term == 0 && len(st.Standby.Advice) == 0 {
-		fmt.Fprintln(s.out, "This site runs a release before 0.5.0, so it has neither caught up nor demoted another site.", site.ManualSteps)
-	}
 	return nil
 }
 
@@ -157,11 +154,7 @@ func (c *clusterClient) awaitRole(ctx context.Context, reached func(*cluster.Sta
 func (p *promotion) runCheck(ctx context.Context, s streams) error {
 	var r site.Readiness
 	p.noTimeout = true
-	err := p.do(ctx, http.MethodPost, "cluster/check-promotion", nil, &r)
-	if errors.As(err, new(*standaloneError)) {
-		return errors.New("that node runs a release before 0.5.0, which has no such check; nothing was changed")
-	}
-	if err != nil {
+	if err := p.do(ctx, http.MethodPost, "cluster/check-promotion", nil, &r); err != nil {
 		return err
 	}
 
@@ -175,7 +168,7 @@ func (p *promotion) runCheck(ctx context.Context, s streams) error {
 	if len(r.Findings) > 0 {
 		return errors.New("a failover to this site may not work as expected; nothing was changed")
 	}
-	_, err = fmt.Fprintln(s.out, "A failover to this site would work. Nothing was changed.")
+	_, err := fmt.Fprintln(s.out, "A failover to this site would work. Nothing was changed.")
 	return err
 }
 

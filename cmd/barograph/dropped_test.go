@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"net/http"
 	"testing"
 	"time"
 
@@ -54,11 +53,4 @@ func TestImportCountsSamplesThatThePushJobDrops(t *testing.T) {
 	code, out, errOut := do("import", "--url="+p.url, fileWith(t, noisyGroups))
 	require.Zero(t, code, errOut)
 	require.Equal(t, "pushed 1 groups\nthe server's relabeling rules dropped 2 samples\n", out)
-}
-
-func TestImportIntoAReleaseThatDoesNotCountDroppedSamples(t *testing.T) {
-	url := answering(t, http.StatusOK, `{"status":"success","data":{"lines":1,"samples":1}}`, func(*http.Request) {})
-	code, out, errOut := do("import", "--url="+url, fileWith(t, "noise 1\n"))
-	require.Zero(t, code, errOut)
-	require.Contains(t, out, "this number includes any samples that relabeling dropped")
 }

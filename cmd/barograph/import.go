@@ -250,7 +250,7 @@ func (u upload) reportDisplaced(s streams, chunks bulk.Result) error {
 type importCounts struct {
 	Lines    int64             `json:"lines"`
 	Samples  int64             `json:"samples"`
-	Dropped  *int64            `json:"dropped"` // Release 0.4.0 omits it, and counts these samples as stored.
+	Dropped  int64             `json:"dropped"`
 	Rejected []importRejection `json:"rejected"`
 }
 
@@ -268,11 +268,7 @@ func reportImport(s streams, resp *apiclient.Response, chunks bulk.Result) error
 		return fmt.Errorf("import: the server answered %s: %s", resp.Status, resp.Text())
 	}
 	fmt.Fprintf(s.out, "stored %s of %s\n", counted(r.Data.Samples+chunks.Stored(), "sample"), counted(r.Data.Lines, "line"))
-	if r.Data.Dropped != nil {
-		printDropped(s.out, *r.Data.Dropped, "sample")
-	} else if r.Data.Samples > 0 {
-		fmt.Fprintln(s.out, "this number includes any samples that relabeling dropped, since the server's release does not count them")
-	}
+	printDropped(s.out, r.Data.Dropped, "sample")
 	told := false // in the list already
 	for _, rej := range r.Data.Rejected {
 		told = told || strings.Contains(r.Error, rej.First)

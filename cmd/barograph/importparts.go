@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -110,10 +109,7 @@ func sendPart(client *apiclient.Client, whole *http.Request, part textimport.Par
 func (c *importCounts) add(part importCounts, lineOffset int64) {
 	c.Lines = lineOffset + part.Lines
 	c.Samples += part.Samples
-	if part.Dropped != nil {
-		c.Dropped = cmp.Or(c.Dropped, new(int64))
-		*c.Dropped += *part.Dropped
-	}
+	c.Dropped += part.Dropped
 
 	for _, r := range part.Rejected {
 		if i := slices.IndexFunc(c.Rejected, func(known importRejection) bool { return known.ID == r.ID }); i >= 0 {

@@ -21,7 +21,6 @@ import (
 
 	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
 	"github.com/barograph-db/barograph/querier"
-	"github.com/barograph-db/barograph/ruler"
 	"github.com/barograph-db/barograph/ruler/rules"
 	"github.com/barograph-db/barograph/storage/httpretry"
 )
@@ -35,8 +34,6 @@ type rulesClient struct {
 
 	// global and partial are the flags of load, and modeGiven is set if --global or --no-global is given.
 	global, partial, modeGiven bool
-	// header is that of the last response.
-	header http.Header
 }
 
 func rulesCommands(app *kingpin.Application) []command {
@@ -116,7 +113,6 @@ func (c *rulesClient) do(method string, body []byte, path ...string) (answer []b
 	if err != nil {
 		return nil, false, err
 	}
-	c.header = resp.Header
 	switch {
 	case resp.StatusCode == http.StatusNotFound && (method == http.MethodPost || noSuchGroup.Match(resp.Body)):
 		return nil, false, nil
@@ -229,9 +225,6 @@ func (c *rulesClient) load(s streams) error {
 		}
 		all = append(all, texts...)
 	}
-	if err := c.checkGlobal(); err != nil {
-		return err
-	}
 	for i, t := range all {
 		_, found, err := c.do(http.MethodPost, []byte(t.YAML), c.namespace)
 		if err == nil && !found {
@@ -241,20 +234,6 @@ func (c *rulesClient) load(s streams) error {
 			return fmt.Errorf("group %q: %w (%d of %d groups are loaded)", t.Name, err, i, len(all))
 		}
 		fmt.Fprintf(s.out, "%s: group %s is loaded\n", from[t.Name], escape(t.Name))
-	}
-	return nil
-}
-
-// checkGlobal returns an error if groups are to be global, and the server would store them as local ones.
-func (c *rulesClient) checkGlobal() error {
-	if !c.global {
-		return nil
-	}
-	if _, _, err := c.do(http.MethodGet, nil, c.namespace); err != nil {
-		return err
-	}
-	if c.header.Get(ruler.GlobalHeader) == "" {
-		return fmt.Errorf("%s does not support global rules: all its nodes must run release 0.3.0 or later", c.address())
 	}
 	return nil
 }

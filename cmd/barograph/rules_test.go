@@ -13,8 +13,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
-
-	"github.com/barograph-db/barograph/ruler"
 )
 
 // ruleAPI is a server that stores groups like the rule API: by namespace, then by name.
@@ -22,7 +20,6 @@ type ruleAPI struct {
 	mu     sync.Mutex
 	groups map[string]map[string]map[string]any
 	full   bool
-	global bool // it supports global groups
 }
 
 func (a *ruleAPI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -31,9 +28,6 @@ func (a *ruleAPI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	namespace, group := r.PathValue("namespace"), r.PathValue("group")
 	there := a.groups[namespace][group] != nil || group == "" && len(a.groups[namespace]) > 0 ||
 		namespace == "" && len(a.groups) > 0
-	if a.global {
-		w.Header().Set(ruler.GlobalHeader, "true")
-	}
 	switch {
 	case r.Method == http.MethodPost && a.full:
 		http.Error(w, "too many groups", http.StatusUnprocessableEntity)
@@ -153,18 +147,12 @@ func TestRuleAPICommands(t *testing.T) {
 }
 
 func TestLoadGlobalRules(t *testing.T) {
-	api, url := startRuleAPI(t)
+	_, url := startRuleAPI(t)
 	load := func(namespace string, flags ...string) string {
 		_, _, errOut := do(append([]string{"rules", "load", "--url=" + url, "--namespace=" + namespace, "testdata/rules/clash.rules.yml"}, flags...)...)
 		return errOut
 	}
 	require.Contains(t, load("a", "--partial-response"), "requires --global")
-	require.Contains(t, load("a", "--global"), "does not support global rules")
-	require.Empty(t, api.groups, "an old server would have stored a local group")
-
-	api.mu.Lock()
-	api.global = true
-	api.mu.Unlock()
 	require.Empty(t, load("a", "--global")+load("b", "--global", "--partial-response")+load("c", "--no-global"))
 	_, out, _ := do("rules", "list", "--url="+url)
 	require.Equal(t, `NAMESPACE  GROUP  RULES  INTERVAL  REGIONS

@@ -19,8 +19,8 @@ import (
 	"github.com/barograph-db/barograph/storage/httpretry"
 )
 
-// ErrUnsupported is returned if the server has no endpoint for chunks, or some nodes of its cluster run an older release.
-var ErrUnsupported = httpretry.Permanent(errors.New("the server does not accept chunks; all its nodes must run Barograph 0.3.0 or later"))
+// ErrUnsupported is returned if the server has no endpoint for chunks.
+var ErrUnsupported = httpretry.Permanent(errors.New("the server does not accept chunks; check that the URL leads to a Barograph of a supported release"))
 
 const (
 	// maxResponseBytes is how much of a response is read.
@@ -100,8 +100,6 @@ func call[T any](c *http.Client, req *http.Request) (data T, _ error) {
 		text = "the request was redirected to " + resp.Request.URL.Redacted() + " without its body"
 	case r.Data != nil && (status == http.StatusOK || status == http.StatusBadRequest):
 		return *r.Data, nil
-	case status == http.StatusNotImplemented && r.Error != "":
-		return data, fmt.Errorf("%w: %s", ErrUnsupported, printable(r.Error))
 	case status == http.StatusOK, status == http.StatusNotFound, status == http.StatusMethodNotAllowed, status == http.StatusNotImplemented:
 		return data, ErrUnsupported
 	case r.Error == "":

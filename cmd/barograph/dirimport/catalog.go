@@ -3,7 +3,6 @@ package dirimport
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -77,13 +76,6 @@ func (im *importer) sendCatalogs(ctx context.Context) error {
 	for _, cat := range im.catalogs {
 		cat.Snapshots = im.snapshots
 		added, err := catalog.Send(ctx, im.Server.Client, im.Server.URL, cat)
-		if errors.Is(err, catalog.ErrUnsupported) {
-			if len(cat.RuleGroups)+len(cat.PushedGroups) > 0 {
-				im.losses.add("%s: %v", groups(len(cat.RuleGroups), len(cat.PushedGroups)), catalog.ErrUnsupported)
-				return nil
-			}
-			continue
-		}
 		if err != nil {
 			return err
 		}

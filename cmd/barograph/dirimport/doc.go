@@ -1,9 +1,9 @@
 // Package dirimport sends the data directories of Prometheus and Barograph to a running server. It implements
 // `barograph import DIRECTORY...`, and `barograph import URL`, which copies from another running server in the same way.
 //
-//	Prometheus blocks, WAL ── promdata ──┐                   ┌─► bulk.Sender    chunks and windows, as they are stored
-//	a running server ─────── urlsource ──┼─ relabel ─ merge ─┤
-//	Barograph store ── storage.DB ───────┘                   └─► remote write   if the server is too old for that
+//	Prometheus blocks, WAL ── promdata ──┐
+//	a running server ─────── urlsource ──┼─ relabel ─ merge ─► bulk.Sender    chunks and windows, as they are stored
+//	Barograph store ── storage.DB ───────┘
 //
 // All directories are read together, one time range after another. A range is a day (UTC), or a month that a Barograph
 // directory has downsampled. Within a range, each block or store yields its series in the order of their fingerprints,
@@ -16,8 +16,7 @@
 //     if the request covers a narrow range of both.
 //   - A range is acknowledged before the next one begins, so a single timestamp is enough to resume an import.
 //
-// The newest range is sent first, so that dashboards work early. Remote write sends the oldest first, because a
-// receiver may reject out-of-order samples.
+// The newest range is sent first, so that dashboards work early.
 //
 // The state of Prometheus' alerts is sent before the samples. Metadata, exemplars and the catalogs of snapshots follow
 // them. Data that cannot be read or is rejected does not stop the import: it is listed in the error at the end. So is what a

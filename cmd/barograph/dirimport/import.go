@@ -44,7 +44,7 @@ type importer struct {
 	seam       *seam             // nil unless that is VictoriaMetrics, and the user may read the server's own samples
 	dips       *dips             // nil unless that is VictoriaMetrics
 
-	client *bulk.Client // nil if the server accepts only remote write
+	client *bulk.Client
 	target bulk.Target
 	span   series.Span // the times that this run is asked to import
 	resume string      // the flag that skips what the server has acknowledged so far
@@ -52,14 +52,6 @@ type importer struct {
 	warnedOfMixing bool
 
 	warning sync.Mutex // serializes warnings, which the sender's goroutines print too
-}
-
-// sender is the way to the server: a bulk.Sender or a remoteWriter.
-type sender interface {
-	Add(chunk.Series) error
-	Flush() error
-	Result() bulk.Result
-	Close()
 }
 
 // Run imports directories. It returns an error if the import stopped early, which says how to continue it, or if some
@@ -117,15 +109,9 @@ func (im *importer) prepare(ctx context.Context) ([]extent, error) {
 	if err := im.separateTenants(); err != nil {
 		return nil, err
 	}
-	client := bulk.NewClient(im.Server.URL, im.Server.Client)
-	target, err := im.describe(ctx, client)
-	switch {
-	case errors.Is(err, bulk.ErrUnsupported):
-		im.target = bulk.Target{Oldest: math.MinInt64, OldestRaw: math.MinInt64}
-	case err != nil:
+	im.client = bulk.NewClient(im.Server.URL, im.Server.Client)
+	if err := im.describe(ctx); err != nil {
 		return nil, err
-	default:
-		im.client, im.target = client, target
 	}
 	if im.Source != nil {
 		return im.openSource(ctx)
@@ -136,30 +122,20 @@ func (im *importer) prepare(ctx context.Context) ([]extent, error) {
 	if err != nil {
 		return nil, err
 	}
-	if all = within(all, im.span); im.client != nil {
-		return im.applyRetention(all), nil
-	}
-	if windows := slices.DeleteFunc(slices.Clone(all), func(e extent) bool { return !e.downsampled }); len(windows) > 0 {
-		span := total(windows).Span
-		return nil, fmt.Errorf("nothing was sent: the data %s is downsampled, and this server accepts only remote write, which cannot carry it. "+
-			"Upgrade all its nodes to Barograph 0.3.0 or later, or import only the raw samples with --start=%s", between(span), flagTime(dayOf(span.Maxt).Maxt+1))
-	}
-	im.warn("the server does not accept chunks, so the samples are sent by remote write, which is slower")
-	return all, nil
+	return im.applyRetention(within(all, im.span)), nil
 }
 
 // describe asks the server which samples it accepts.
-func (im *importer) describe(ctx context.Context, client *bulk.Client) (target bulk.Target, _ error) {
+func (im *importer) describe(ctx context.Context) error {
 	retries := httpretry.Budget{Attempts: describeAttempts, Delays: describeBackoff, Retrying: func(failures int, _ time.Duration, err error) {
 		if failures == 1 {
 			im.warn("%v; retrying", err)
 		}
 	}}
-	err := retries.Do(ctx, func() (err error) {
-		target, err = client.Describe(ctx)
+	return retries.Do(ctx, func() (err error) {
+		im.target, err = im.client.Describe(ctx)
 		return err
 	})
-	return target, err
 }
 
 // applyRetention says what the server will drop or downsample, and returns the extents that it will keep.
@@ -205,18 +181,15 @@ func (im *importer) send(ctx context.Context, extents []extent) error {
 
 // sendSamples sends the extents, shows the progress, and prints the result.
 func (im *importer) sendSamples(ctx context.Context, extents []extent) error {
-	ranges, fallback := plan(extents), newRemoteWriter(ctx, im.Server)
-	var to sender = fallback
-	if im.client != nil {
-		var warned time.Time
-		to = im.client.NewSender(ctx, bulk.SenderOptions{Retrying: func(err error) {
-			if time.Since(warned) >= retryWarningInterval {
-				warned = time.Now()
-				im.warn("retrying a request: %v", err)
-			}
-		}})
-		slices.Reverse(ranges)
-	}
+	var warned time.Time
+	to := im.client.NewSender(ctx, bulk.SenderOptions{Retrying: func(err error) {
+		if time.Since(warned) >= retryWarningInterval {
+			warned = time.Now()
+			im.warn("retrying a request: %v", err)
+		}
+	}})
+	ranges := plan(extents)
+	slices.Reverse(ranges)
 	progress, endBar := im.Progress(total(extents).samples)
 	due := slices.Values(ranges)
 	if im.source != nil {
@@ -227,11 +200,7 @@ func (im *importer) sendSamples(ctx context.Context, extents []extent) error {
 		if err = im.sendRange(ctx, to, span, progress); err != nil {
 			break
 		}
-		if im.client != nil {
-			im.resume = "--resume=" + flagTime(span.Mint-1)
-		} else {
-			im.resume = "--start=" + flagTime(span.Maxt+1)
-		}
+		im.resume = "--resume=" + flagTime(span.Mint-1)
 	}
 	to.Close()
 	endBar()
@@ -256,14 +225,11 @@ func (im *importer) sendSamples(ctx context.Context, extents []extent) error {
 	if result.Displaced > 0 {
 		im.reportMissing(DescribeDisplaced(result))
 	}
-	if err := fallback.rejections(); err != nil {
-		im.losses.add("%v", err)
-	}
 	return err
 }
 
 // sendRange returns when the server has acknowledged the series of a time range.
-func (im *importer) sendRange(ctx context.Context, to sender, span series.Span, progress func(samples int64)) error {
+func (im *importer) sendRange(ctx context.Context, to *bulk.Sender, span series.Span, progress func(samples int64)) error {
 	if im.seam != nil {
 		defer im.seam.begin(ctx, span)()
 	}

@@ -7,12 +7,12 @@ import (
 	"fmt"
 	"net/http"
 	"path/filepath"
-	"slices"
 	"testing"
 
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/ingest/bulk"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -149,25 +149,6 @@ func TestListsWhatIsMissing(t *testing.T) {
 	require.ErrorContains(t, newFakeServer(t).run(Options{}, dir), "\n  - 12 more chunks")
 }
 
-// An older server gets the samples by remote write, the oldest first.
-func TestFallsBackToRemoteWrite(t *testing.T) {
-	dir, s := fourDays(t)
-	f := newFakeServer(t)
-	f.old = true
-	require.NoError(t, f.run(Options{}, dir))
-	require.Contains(t, f.output.String(), "sent 576 samples")
-	got, times := samples{}, []int64(nil)
-	for _, request := range f.writes {
-		require.Equal(t, []string{"", "__name__", "m"}, request.Symbols)
-		for _, one := range request.Timeseries[0].Samples {
-			got.put(series.FromStrings(s.labels...), one.Timestamp, one.Value)
-			times = append(times, one.Timestamp)
-		}
-	}
-	require.Equal(t, samplesOf(s), got)
-	require.True(t, slices.IsSorted(times))
-}
-
 func TestPlan(t *testing.T) {
 	span := func(from, until int64) series.Span { return series.Span{Mint: from, Maxt: until - 1} }
 	require.Empty(t, plan(nil))
@@ -183,4 +164,12 @@ func TestPlan(t *testing.T) {
 		{Span: span(march(31), march(33)+hour)},
 		{Span: span(-hour, hour)},
 	}))
+}
+
+func TestServerWithoutTheEndpoint(t *testing.T) {
+	dir, _ := fourDays(t)
+	f := newFakeServer(t)
+	f.foreign = true
+	require.ErrorIs(t, f.run(Options{}, dir), bulk.ErrUnsupported)
+	require.Empty(t, f.writes)
 }

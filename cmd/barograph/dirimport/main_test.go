@@ -58,7 +58,7 @@ func (s samples) put(ls series.Labels, t int64, v float64) {
 type fakeServer struct {
 	t        *testing.T
 	target   bulk.Target
-	old      bool                              // It has only remote write.
+	foreign  bool                              // It is not a Barograph.
 	receive  func([]chunk.Series) (status int) // may be nil; 0 accepts the bundle
 	bounds   map[string][]string               // by selector
 	bundles  [][]chunk.Series
@@ -79,7 +79,7 @@ func (f *fakeServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	var response any
 	switch {
-	case f.old:
+	case f.foreign:
 		http.NotFound(w, r)
 		return
 	case r.URL.Path == catalog.Path:

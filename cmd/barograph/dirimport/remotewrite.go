@@ -2,7 +2,6 @@ package dirimport
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"iter"
 	"slices"
@@ -11,10 +10,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/prompb"
 	writev2 "github.com/prometheus/prometheus/prompb/io/prometheus/write/v2"
-	"github.com/prometheus/prometheus/tsdb/chunkenc"
 
-	"github.com/barograph-db/barograph/ingest/bulk"
-	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -22,59 +18,29 @@ import (
 // maxRequestSamples is the most samples in one remote-write request.
 const maxRequestSamples = 20_000
 
-// remoteWriter sends samples by remote write. It has the methods of bulk.Sender.
+// remoteWriter sends what chunks do not carry: exemplars and the state of alerts.
 type remoteWriter struct {
-	ctx      context.Context
-	server   Server
-	symbols  writev2.SymbolsTable
-	iterator chunk.Iterator
-	batch    []writev2.TimeSeries // series of the next request
-	floats   []writev2.Sample     // memory for the float samples in batch
-	samples  int                  // number of samples in batch
-	sent     int64
-	refused  int   // number of requests with rejected samples
-	why      error // error of the first such request
+	ctx     context.Context
+	server  Server
+	symbols writev2.SymbolsTable
+	batch   []writev2.TimeSeries // series of the next request
+	floats  []writev2.Sample     // memory for the float samples in batch
+	samples int                  // number of samples in batch
 }
 
 func newRemoteWriter(ctx context.Context, server Server) *remoteWriter {
 	return &remoteWriter{ctx: ctx, server: server, symbols: writev2.NewSymbolTable()}
 }
 
-var errWindows = errors.New("remote write cannot carry downsampled data; upgrade all nodes of the server to Barograph 0.3.0 or later")
-
-// Add adds the samples of a series. If a chunk is corrupt, the error is chunk.ErrCorrupt.
-func (w *remoteWriter) Add(s chunk.Series) error {
-	if slices.ContainsFunc(s.Chunks, chunk.Chunk.Downsampled) {
-		return errWindows
-	}
-	it := &w.iterator
-	it.Reset(s.Chunks)
-	err := w.addSamples(s.Labels, func(yield func(series.Sample) bool) {
-		for it.Next() != chunkenc.ValNone && yield(it.Sample()) {
-		}
-	})
-	if err != nil {
-		return err
-	}
-	return it.Err()
-}
-
-// addSamples adds samples of a series to the batch, and sends the batch whenever it is full.
+// addSamples adds floats of a series to the batch, and sends the batch whenever it is full.
 func (w *remoteWriter) addSamples(ls series.Labels, samples iter.Seq[series.Sample]) error {
 	one := writev2.TimeSeries{}
 	for s := range samples {
 		if one.LabelsRefs == nil {
 			one.LabelsRefs = w.refs(ls)
 		}
-		switch s.Kind() {
-		case series.Float:
-			w.floats = append(w.floats, writev2.Sample{StartTimestamp: s.ST, Timestamp: s.T, Value: s.V})
-			one.Samples = w.floats[len(w.floats)-len(one.Samples)-1:]
-		case series.Histogram:
-			one.Histograms = append(one.Histograms, writev2.FromIntHistogram(s.ST, s.T, s.H))
-		case series.FloatHistogram:
-			one.Histograms = append(one.Histograms, writev2.FromFloatHistogram(s.ST, s.T, s.FH))
-		}
+		w.floats = append(w.floats, writev2.Sample{Timestamp: s.T, Value: s.V})
+		one.Samples = w.floats[len(w.floats)-len(one.Samples)-1:]
 		if w.samples++; w.samples == maxRequestSamples {
 			w.batch = append(w.batch, one)
 			if err := w.Flush(); err != nil {
@@ -102,31 +68,12 @@ func (w *remoteWriter) Flush() error {
 		return nil
 	}
 	err := w.server.Write(w.ctx, &writev2.Request{Symbols: w.symbols.Symbols(), Timeseries: w.batch})
-	if isRefused(err) {
-		if w.refused++; w.refused == 1 {
-			w.why = err
-		}
-	} else if err != nil {
+	if err != nil && !isRefused(err) {
 		return err
 	}
-	w.sent += int64(w.samples)
 	w.symbols.Reset()
 	w.batch, w.floats, w.samples = w.batch[:0], w.floats[:0], 0
 	return nil
-}
-
-// Close does nothing.
-func (*remoteWriter) Close() {}
-
-// Result returns the number of samples sent. Remote write does not say how many of them were rejected.
-func (w *remoteWriter) Result() bulk.Result { return bulk.Result{Samples: w.sent} }
-
-// rejections describes what the server has rejected, or returns nil.
-func (w *remoteWriter) rejections() error {
-	if w.refused == 0 {
-		return nil
-	}
-	return fmt.Errorf("samples that the server rejected in %s; the first error was: %w", counted(w.refused, "request"), w.why)
 }
 
 // sendMetadata sends the metadata of a store.

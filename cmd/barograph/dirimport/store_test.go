@@ -100,7 +100,7 @@ func TestCorruptStore(t *testing.T) {
 	require.ErrorContains(t, reported, "% of the series, from 2024-03-0")
 }
 
-// Windows are sent as they are stored, a month at a time, and once although two replicas have them. An older server gets nothing.
+// Windows are sent as they are stored, a month at a time, and once although two replicas have them.
 func TestWindows(t *testing.T) {
 	s := steady{labels: named("m"), from: march(1), until: march(6), step: 30_000}
 	dirs := []string{writeStore(t, true, s), writeStore(t, true, s)}
@@ -117,15 +117,6 @@ func TestWindows(t *testing.T) {
 		}
 	}
 	require.Equal(t, 5*2880, counted)
-
-	f.old = true
-	raw := writeStore(t, false, steady{labels: named("m"), from: march(-5), until: march(-4)}, steady{labels: named("n"), from: march(7), until: march(8)})
-	err := f.run(Options{}, raw, dirs[0])
-	require.ErrorContains(t, err, "nothing was sent: the data from 2024-03-01T00:00:00Z to 2024-03-05T23:59:30Z is downsampled")
-	require.ErrorContains(t, err, "--start=2024-03-06T00:00:00Z")
-	require.Empty(t, f.writes)
-	require.NoError(t, f.run(Options{Span: &series.Span{Mint: march(6), Maxt: march(30)}}, raw, dirs[0]))
-	require.Len(t, f.writes, 1)
 }
 
 // The catalogs follow the samples, the newest first, unless the import is partial. Missing shards are named.
@@ -157,6 +148,4 @@ func TestSnapshots(t *testing.T) {
 	f = newFakeServer(t)
 	f.added = catalog.Added{RuleGroups: catalog.Counts{Rejected: 1}, Rejections: []catalog.Rejection{{Kind: "rule group", Name: "ns/g", Reason: "invalid"}}}
 	require.EqualError(t, f.run(Options{}, dirs...), "the following data was not imported:\n  - "+f.added.Rejections[0].String())
-	f.old = true
-	require.ErrorContains(t, f.run(Options{}, dirs...), "1 rule group and 0 pushed groups: the server cannot import")
 }

@@ -23,9 +23,6 @@ const ownSamplesTimeout = 30 * time.Second
 
 // openSource connects to the running server, and says what will be left out. It returns the time range to copy.
 func (im *importer) openSource(ctx context.Context) ([]extent, error) {
-	if im.client == nil {
-		return nil, errors.New("the server does not accept chunks, which an import from a URL needs; --url must name Barograph 0.3.0 or later, and the argument the source")
-	}
 	opts := *im.Source
 	opts.Warn, opts.Lost = func(text string) { im.warn("%s", text) }, im.losses.addUnreadable
 	opts.ReadChunks, opts.Policy = true, im.policy()

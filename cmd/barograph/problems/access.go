@@ -59,7 +59,7 @@ func (l *list) access() {
 		l.add(Problem{
 			ID: accessDiffers, Node: name,
 			Text: fmt.Sprintf("%s runs without barograph.access, unlike %s. Anyone who can connect to it can read and write all series of the cluster.", name, guarded[0]),
-			Mend: "Give all nodes the same barograph.access, and reload them. Version 0.2.0 and earlier must be upgraded first.",
+			Mend: "Give all nodes the same barograph.access, and reload them.",
 		})
 	}
 	if plaintext {
