@@ -85,6 +85,9 @@ const (
 // Finalize ends the message of a feature that waits for a version from Recorded on.
 const Finalize = "once the upgrade is finalized (barograph cluster finalize)"
 
+// TooOld follows the name of a site or a region that is refused.
+const TooOld = "runs a release that is too old: upgrade it to 0.8.0 or later, and finalize that upgrade"
+
 // ErrTooNew means that a cluster or a data directory needs a later release than this one.
 var ErrTooNew = errors.New("an upgrade to a later release has been finalized: start that release")
 

@@ -60,8 +60,6 @@ type Active struct {
 	OtherSeries int `json:"otherSeries,omitempty"`
 	// Differences names the settings in which the sites differ.
 	Differences []string `json:"differences,omitempty"`
-	// NotFinalized is set while this site shares nothing, because its upgrade to 0.5.0 is not finalized.
-	NotFinalized bool `json:"notFinalized,omitempty"`
 }
 
 // Restarting is the phase in which the site has a new role, but this node still runs in the old one.

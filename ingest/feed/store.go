@@ -13,19 +13,13 @@ import (
 
 // Store reads samples from all nodes of a cluster.
 type Store struct {
-	// Read returns the samples of some shards, and those shards that can't be read.
+	// Read returns the samples of some shards, and those shards that can't be read. It fetches a set page by page, however large.
 	Read func(ctx context.Context, shards *series.ShardSet, mint, maxt int64) (chunk.SeriesSet, *series.ShardSet, error)
 	// Coverage returns what a read of all samples within the retention would lack at the moment. nil means nothing.
 	Coverage func() coverage.Coverage
 	// Active returns the approximate number of active series.
 	Active func() int
-	// Paged reports whether the upgrade to 0.6.0 is finalized. Read then fetches a set page by page, however large it is. nil
-	// means false.
-	Paged func() bool
 }
-
-// IsPaged returns the result of Paged.
-func (s Store) IsPaged() bool { return s.Paged != nil && s.Paged() }
 
 // Between returns a Store that reads only the series from the first prefix to the last one, both included.
 func (s Store) Between(first, last Prefix) Store {

@@ -11,7 +11,8 @@ import (
 )
 
 const (
-	// coverageHeader says that a client understands frameCoverage, or that a server sends it. Releases before 0.6.0 have only warnings.
+	// coverageHeader says that a client understands frameCoverage, or that a server sends it. Others are refused, since their partial
+	// answers would pass for whole ones.
 	coverageHeader = "Barograph-Coverage-Frame"
 	// fromStandby begins the warning of a standby.
 	fromStandby = "the response comes from its standby, which has samples up to "
@@ -39,16 +40,10 @@ func (r *Regions) standbyCoverage() coverage.Coverage {
 	})
 }
 
-// cover adds the coverage to a response that is about to end. typed is false for a client that knows only warnings.
-func (r *reply) cover(c coverage.Coverage, typed bool) {
-	switch {
-	case c.Complete():
-	case typed:
+// cover adds the coverage to a response that is about to end.
+func (r *reply) cover(c coverage.Coverage) {
+	if !c.Complete() {
 		r.buf = fields.AppendText(append(r.buf, frameCoverage), c.JSON())
-	default:
-		for _, text := range c.Warnings() {
-			r.warn(text)
-		}
 	}
 }
 

@@ -23,16 +23,45 @@ func TestCoverageCrossesRegions(t *testing.T) {
 	inWorld(t, querier.Options{}, func(w *world) {
 		hole := coverage.Missing{Cause: coverage.Copying, Span: series.Span{Mint: 0, Maxt: now().UnixMilli()}}
 		w.start("current", "d", querier.Options{Missing: func() []coverage.Missing { return []coverage.Missing{hole} }})
-		current := w.regions["current"]
-		w.serve("older", http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
-			r.Header.Del(coverageHeader)
-			current.ServeHTTP(rw, r)
-		}))
 
-		for host, span := range map[string]series.Span{"current": hole.Span, "older": series.Always()} {
+		w.regions["a"].Set("region", []Region{{Name: "d", URLs: []string{"http://current:80"}, Client: w.client("a")}})
+		want := coverage.Missing{Cause: coverage.Copying, Span: hole.Span, Region: "d", Warning: "region d: " + hole.String()}
+		require.Equal(w.t, []coverage.Missing{want}, w.missing())
+	})
+}
+
+// withoutCoverageHeader responds like a release before 0.6.0.
+type withoutCoverageHeader struct{ http.ResponseWriter }
+
+func (w withoutCoverageHeader) Write(p []byte) (int, error) {
+	w.Header().Del(coverageHeader)
+	return w.ResponseWriter.Write(p)
+}
+
+func (w withoutCoverageHeader) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+
+func TestOldRegionsAreRefused(t *testing.T) {
+	inWorld(t, querier.Options{}, func(w *world) {
+		w.start("current", "d", querier.Options{})
+		current := w.regions["current"]
+		without := func(header string) http.HandlerFunc {
+			return func(rw http.ResponseWriter, r *http.Request) {
+				r.Header.Del(header)
+				current.ServeHTTP(rw, r)
+			}
+		}
+
+		for host, h := range map[string]http.HandlerFunc{
+			"old-server":       func(rw http.ResponseWriter, r *http.Request) { current.ServeHTTP(withoutCoverageHeader{rw}, r) },
+			"without-coverage": without(coverageHeader),
+			"without-deltas":   without(deltasHeader),
+		} {
+			w.serve(host, h)
 			w.regions["a"].Set("region", []Region{{Name: "d", URLs: []string{"http://" + host + ":80"}, Client: w.client("a")}})
-			want := coverage.Missing{Cause: coverage.Copying, Span: span, Region: "d", Warning: "region d: " + hole.String()}
-			require.Equal(w.t, []coverage.Missing{want}, w.missing(), host)
+			missing := w.missing()
+			require.Len(w.t, missing, 1, host)
+			require.Equal(w.t, coverage.RegionDown, missing[0].Cause, host)
+			require.Contains(w.t, missing[0].Warning, "too old", host)
 		}
 	})
 }

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cluster/remote"
 	"github.com/barograph-db/barograph/querier/leaf/wire"
 	"github.com/barograph-db/barograph/storage/coverage"
@@ -27,7 +28,7 @@ const (
 )
 
 var endpoint = remote.Endpoint{
-	Path: Path, ConfigKey: "barograph.regions", Unsupported: "its release can't be asked by other regions, or the URL is wrong",
+	Path: Path, ConfigKey: "barograph.regions", Unsupported: "its release is too old, or the URL is wrong",
 }
 
 // downError says why a region can't be asked.
@@ -53,7 +54,6 @@ type exchange struct {
 	answer   frames
 	body     io.ReadCloser // nil before the answer began
 	ended    bool
-	typed    bool // The region sends frameCoverage.
 
 	count func(bytes int) error   // is told of each message
 	warn  func(text string)       // receives each warning
@@ -96,9 +96,6 @@ func (x *exchange) Recv(dst []byte) ([]byte, error) {
 			return text, x.count(len(text))
 		case kind == frameWarning:
 			x.warn(string(text))
-			if !x.typed {
-				x.lacks(coverage.FromWarnings(string(text)))
-			}
 		case kind == frameCoverage:
 			var c coverage.Coverage
 			if err := json.Unmarshal(text, &c); err != nil {
@@ -136,7 +133,6 @@ func (x *exchange) begin() error {
 		return err
 	}
 	x.body = body
-	x.typed = body.Header.Get(coverageHeader) != ""
 	x.answer = frames{bufio.NewReaderSize(x.watchdog.Reader(body), 64<<10)}
 	name, err := x.answer.open()
 	var other *versionError
@@ -147,6 +143,9 @@ func (x *exchange) begin() error {
 		return err
 	case name != x.to.Name:
 		return &downError{why: fmt.Errorf("its --cluster.region is %q: correct the name or the URLs in barograph.regions", name)}
+	case body.Header.Get(coverageHeader) == "":
+		x.to.opts.TooOld(fmt.Sprintf("the region %q", name))
+		return &downError{why: errors.New("it " + protocol.TooOld)}
 	}
 	return nil
 }

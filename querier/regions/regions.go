@@ -40,6 +40,8 @@ type Options struct {
 	// Waiting reports whether this cluster lacks samples up to a time, in Unix milliseconds, because of an outage. It is then
 	// missing for global rules. Optional.
 	Waiting func(at int64) bool
+	// TooOld is called with the description of a region that is refused because of its release. Optional.
+	TooOld func(peer string)
 
 	Logger     *slog.Logger          // nil discards logs
 	Registerer prometheus.Registerer // optional
@@ -64,6 +66,9 @@ type known struct {
 func New(opts Options) *Regions {
 	if opts.Logger == nil {
 		opts.Logger = slog.New(slog.DiscardHandler)
+	}
+	if opts.TooOld == nil {
+		opts.TooOld = func(string) {}
 	}
 	if opts.Waiting == nil {
 		opts.Waiting = func(int64) bool { return false }

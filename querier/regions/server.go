@@ -4,11 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"strconv"
 	"sync"
 	"time"
 
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cluster/remote"
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/storage/coverage"
@@ -27,6 +29,12 @@ const (
 func (r *Regions) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	if scope.Of(req.Context()) != nil {
 		http.Error(w, "a user with a scope may not query on behalf of another region", http.StatusForbidden)
+		return
+	}
+	if req.Header.Get(deltasHeader) == "" || req.Header.Get(coverageHeader) == "" {
+		host, _, _ := net.SplitHostPort(req.RemoteAddr) // Its requests do not name it.
+		r.opts.TooOld("the region that asks from " + host)
+		http.Error(w, "the region that asks "+protocol.TooOld, http.StatusBadRequest)
 		return
 	}
 	ctx, account := r.opts.Engine.Account(req.Context())
@@ -54,7 +62,7 @@ func (r *Regions) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		return
 	}
 	out := &reply{to: w, control: http.NewResponseController(w), asked: q.messages}
-	node := tagged{Node: engine.Counting(engine.Whole()), tag: Tag{q.label, r.opts.Region}, warn: out.warn, older: req.Header.Get(deltasHeader) == ""}
+	node := tagged{Node: engine.Counting(engine.Whole()), tag: Tag{q.label, r.opts.Region}, warn: out.warn}
 	handle := engine.Serve(node).Handlers()[q.method]
 	if handle == nil {
 		http.Error(w, fmt.Sprintf("this node does not know the method %q", q.method), http.StatusBadRequest)
@@ -63,10 +71,7 @@ func (r *Regions) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 
 	ctx = querier.AskedBy(ctx, querier.Asker{Client: req.RemoteAddr, Rule: engine == r.rules})
 	ctx = coverage.Begin(ctx, q.policy())
-	typed := req.Header.Get(coverageHeader) != ""
-	if typed {
-		w.Header().Set(coverageHeader, "true")
-	}
+	w.Header().Set(coverageHeader, "true")
 
 	remote.SetStreamHeaders(w.Header())
 	out.buf = fields.AppendText(append(out.buf, version), r.opts.Region)
@@ -77,7 +82,7 @@ func (r *Regions) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		return // The stream is broken, so the other region has gone or will find the answer cut off.
 	}
 
-	out.cover(r.standbyCoverage().Merge(coverage.Of(ctx)), typed)
+	out.cover(r.standbyCoverage().Merge(coverage.Of(ctx)))
 	out.buf = append(out.buf, frameEnd)
 	_ = out.flush() // As above.
 }

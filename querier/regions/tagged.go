@@ -24,27 +24,10 @@ type tagged struct {
 	leaf.Node
 	tag  Tag
 	warn func(text string) // adds a warning to the answer
-	// older says that the region that asks has not sent deltasHeader.
-	older bool
 }
 
-// deltasHeader says that the region that asks knows deltas and packed start timestamps, which releases up to 0.3 do not.
+// deltasHeader says that the region that asks knows deltas and packed start timestamps. Others are refused.
 const deltasHeader = "Barograph-Deltas"
-
-// forOlder converts series for a region without deltasHeader.
-func forOlder(all []chunk.Series) (err error) {
-	for i := range all {
-		s := &all[i]
-		if len(s.Chunks) > 0 && s.Labels.IsDelta() {
-			return fmt.Errorf("the metric %q has deltas, from which the release of the region that asks would compute wrong rates; upgrade that region",
-				s.Labels.Get(model.MetricNameLabel))
-		}
-		if s.Chunks, err = chunk.UnpackStarts(s.Chunks); err != nil {
-			return err
-		}
-	}
-	return nil
-}
 
 // mergedSeries begins the warning that two series have become one.
 const mergedSeries = "two stored series were merged into one"
@@ -71,10 +54,7 @@ func (n tagged) Select(ctx context.Context, sel series.Selector) (_ chunk.Series
 	defer panics.Recover(ctx, &err)
 
 	l := &list{from: set}
-	if l.all, err = n.tag.put(set, want.late, sel.Take); err == nil && n.older {
-		err = forOlder(l.all)
-	}
-	if err != nil {
+	if l.all, err = n.tag.put(set, want.late, sel.Take); err != nil {
 		return nil, err
 	}
 	var merged series.Labels
@@ -162,7 +142,6 @@ func joined(all []chunk.Series) (out []chunk.Series, merged series.Labels) {
 
 // Partial computes an expression as if the series had the tag.
 func (n tagged) Partial(ctx context.Context, sel series.Selector, req leaf.Request) (part *leaf.Partial, err error) {
-	n.older = false // The series stay here.
 	p, ok := n.tag.plain(req.Expr)
 	if ok {
 		req.Expr = p.expr

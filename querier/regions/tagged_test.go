@@ -25,7 +25,7 @@ func TestTagged(t *testing.T) {
 		require.NoError(t, mem.Write(context.Background(), []queriertest.Sample{{Labels: ls, Sample: series.Sample{T: int64(i), V: 1}}}))
 		mem.AddExemplars(frame.ExemplarSeries{Labels: ls, Exemplars: []frame.Exemplar{{T: int64(i)}}})
 	}
-	n, ctx := tagged{leaf.New(mem), Tag{"region", "sh"}, func(string) {}, false}, context.Background()
+	n, ctx := tagged{leaf.New(mem), Tag{"region", "sh"}, func(string) {}}, context.Background()
 	selector := func(ms ...string) series.Selector {
 		sel := series.Selector{Maxt: 10}
 		for i := 0; i < len(ms); i += 2 {

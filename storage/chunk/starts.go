@@ -188,24 +188,6 @@ func PackStarts(chunks []Chunk) (out []Chunk, err error) {
 	return out, err
 }
 
-// UnpackStarts returns the chunks in encodings that releases up to 0.3 can read, or chunks itself if they have no other.
-// Windows lose their start timestamps.
-func UnpackStarts(chunks []Chunk) (out []Chunk, err error) {
-	if !slices.ContainsFunc(chunks, Chunk.PackedStarts) {
-		return chunks, nil
-	}
-	for _, c := range chunks {
-		if c.Enc == Windows || !c.PackedStarts() {
-			out = append(out, c)
-		} else if out, err = appendRebuilt(out, []Chunk{c}); err != nil {
-			return nil, err
-		}
-	}
-	DropWindowStarts(out)
-	Sort(out)
-	return out, nil
-}
-
 // DropWindowStarts replaces each Windows chunk by one without start timestamps. Sums of deltas do not need them.
 func DropWindowStarts(chunks []Chunk) {
 	for i, c := range chunks {

@@ -65,10 +65,6 @@ func TestPackedStartsAreExact(t *testing.T) {
 		shared := must(chunk.DecodeRow(nil, must(chunk.AppendRow(nil, packed[:1], []uint32{0})), func(uint32) (*chunk.Times, error) { return times, nil }))
 		requireSame(t, samples[:packed[0].Samples], read(t, shared))
 
-		unpacked := must(chunk.UnpackStarts(packed))
-		require.False(t, slices.ContainsFunc(unpacked, chunk.Chunk.PackedStarts))
-		requireSame(t, samples, read(t, unpacked))
-
 		from := r.IntN(len(samples))
 		clipped := must(chunk.Clip(packed, samples[from].T, math.MaxInt64))
 		requireSame(t, samples[from:], read(t, clipped))
@@ -112,7 +108,6 @@ func TestWindowsKeepStarts(t *testing.T) {
 				require.Equal(t, steady, w.FirstST == w.LastST, "seed %d: %+v", seed, w)
 			}
 			require.Empty(t, rest)
-			require.False(t, must(chunk.UnpackStarts(chunks))[0].PackedStarts())
 		}
 	}
 }

@@ -91,8 +91,9 @@ func (s *scraped) minute() (samples int, bodies [][]byte) {
 func (s *scraped) post(path string, bodies ...[]byte) (took time.Duration, answer []byte) {
 	root, begin := s.node.root(), cpuTime()
 	for _, body := range bodies {
-		w := httptest.NewRecorder()
-		root.ServeHTTP(w, httptest.NewRequest(http.MethodPost, path, bytes.NewReader(body)))
+		w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, path, bytes.NewReader(body))
+		r.Header = source.Standby{}.Header()
+		root.ServeHTTP(w, r)
 		require.Equal(s.b, 2, w.Code/100, "%s", w.Body)
 		answer = w.Body.Bytes()
 	}

@@ -47,7 +47,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 
 		omittedDeltas: f.NewCounterVec(prometheus.CounterOpts{
 			Name: "barograph_node_omitted_deltas_total",
-			Help: "Times a series of deltas was left out of federation, remote read, remote write, or the samples for a standby of an earlier release.",
+			Help: "Times a series of deltas was left out of federation, remote read or remote write.",
 		}, []string{"from"}),
 	}
 }

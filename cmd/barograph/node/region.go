@@ -18,7 +18,8 @@ import (
 // openRegions answers other regions, and returns the function by which the API asks them.
 func (s *stack) openRegions() func(names string, incomplete bool) (api.Regions, error) {
 	opts := regions.Options{
-		Engine: s.engine.Apart(), Region: s.cfg.RegionName(), Waiting: s.awaitsSamples, Logger: s.logger, Registerer: s.registry,
+		Engine: s.engine.Apart(), Region: s.cfg.RegionName(), Waiting: s.awaitsSamples, TooOld: s.monitor.NoteOldPeer,
+		Logger: s.logger, Registerer: s.registry,
 	}
 	if s.role.Promoted != 0 {
 		opts.Promoted = time.UnixMilli(s.role.Promoted)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"net/http/httptest"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -297,7 +298,9 @@ func TestCatalogImportIntoACluster(t *testing.T) {
 		m.stop(m.nodes[0])
 		m.stop(m.nodes[1])
 		request := (&wire.Request{Catalog: &catalog.Digests{}}).Append(nil)
-		w := m.nodes[2].running().do(t.Context(), http.MethodPost, source.Path, bytes.NewReader(request))
+		w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, source.Path, bytes.NewReader(request))
+		r.Header = source.Standby{}.Header()
+		m.nodes[2].running().handler.ServeHTTP(w, r)
 		require.Equal(t, http.StatusServiceUnavailable, w.Code)
 		require.Equal(t, saved.Digests(), snapshot().Digests())
 	})

@@ -30,7 +30,7 @@ import (
 func (s *stack) openSite(*scope) error {
 	rules, follower := s.ruling.Load(), s.followerOptions()
 	own := site.New(site.Options{
-		Clock:  s.clock,
+		Clock: s.clock, TooOld: s.monitor.NoteOldPeer,
 		Region: s.cfg.RegionName(), Name: cmp.Or(s.cfg.Cluster.Name, s.cfg.Name), ClusterID: s.clusterID, Follows: s.follows, Role: s.role,
 		Active: s.activeOptions(), Standalone: s.member == nil, Peers: s.peers, State: s.states.standby, Replication: s.replication, Sync: s.catalogs.Sync,
 		Connect: func(settings standby.Settings, takeover bool) *standby.Peer {

@@ -12,14 +12,12 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cmd/barograph/access"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/server"
 	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/ingest/feed/standby"
 	"github.com/barograph-db/barograph/ingest/feed/standby/source"
-	"github.com/barograph-db/barograph/ingest/feed/standby/wire"
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/storage"
 	"github.com/barograph-db/barograph/storage/coverage"
@@ -29,14 +27,7 @@ import (
 
 // openReplication builds both sides of the replication to a standby.
 func (s *stack) openReplication(*scope) error {
-	var local standby.Importer
-	if s.duties.Mirrors {
-		local = func(ctx context.Context, set *wire.Stored, sel series.Selector) error {
-			_, err := s.db.Mend(ctx, set, sel)
-			return err
-		}
-	}
-	s.replication = standby.NewCluster(s.peers, s.states.standby, local)
+	s.replication = standby.NewCluster(s.peers, s.states.standby)
 	s.replication.Clock = s.clock
 	s.routes = append(s.routes, s.replicationRoute())
 	if s.follows {
@@ -65,7 +56,7 @@ func (s *stack) replicationRoute() route {
 		Exemplars: func(ctx context.Context, mint, maxt int64) ([]frame.ExemplarSeries, error) {
 			return engine.Exemplars(coverage.Begin(ctx, coverage.Query), mint, maxt, []*labels.Matcher{})
 		},
-		Groups: s.readGroups, ClusterID: s.clusterID, OmittedDeltas: s.metrics.omittedDeltas.WithLabelValues("standby").Inc,
+		Groups: s.readGroups, ClusterID: s.clusterID, TooOld: s.monitor.NoteOldPeer,
 		ForOtherSite: forOtherSite,
 		Retention:    s.retention.Raw, Logger: s.logger,
 	})
@@ -111,7 +102,7 @@ func (s *stack) followerOptions() standby.Options {
 		Store: s.feedStore(), Logger: s.logger, Registerer: s.registry,
 		Name: cmp.Or(s.cfg.Cluster.Name, s.cfg.Name), Groups: s.knownGroups,
 		Retention:   s.feedRetention,
-		RegexLimits: s.engine.RegexLimits(), TakesDeltas: s.gate(protocol.Deltas),
+		RegexLimits: s.engine.RegexLimits(),
 	}
 	s.replication.Configure(&opts)
 	return opts
@@ -198,7 +189,7 @@ func (s *stack) replicateDeletion(ctx context.Context, d *feed.Deletion) error {
 	if err := s.erase(ctx, d.Mint, d.Maxt, d.Matchers...); err != nil {
 		return err
 	}
-	if s.states.backup.Cursor().Number == 0 || !s.peers.AllSupport(protocol.Sites) {
+	if s.states.backup.Cursor().Number == 0 {
 		return nil
 	}
 	return s.replication.RecordDeletion(ctx, began, feed.Deletion{Span: d.Span, Matchers: d.Matchers, Replicated: true})
@@ -228,7 +219,7 @@ func firstSample(ctx context.Context, e *querier.Engine, now time.Time, longest 
 
 // feedStore is what the readers of the change feed read.
 func (s *stack) feedStore() feed.Store {
-	return feed.Store{Read: s.engine.Shards().Read, Coverage: s.retainedCoverage, Active: s.db.Active, Paged: s.gate(protocol.Release060)}
+	return feed.Store{Read: s.engine.Shards().Read, Coverage: s.retainedCoverage, Active: s.db.Active}
 }
 
 // retainedCoverage is feed.Store.Coverage.

@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	"github.com/barograph-db/barograph/cluster"
-	"github.com/barograph-db/barograph/cluster/protocol"
 )
 
 const (
@@ -68,13 +67,6 @@ func (l *list) activeDifferences(s *cluster.StandbyStatus) {
 
 // activeLink adds why two sites that respond do not share their state.
 func (l *list) activeLink(s *cluster.StandbyStatus) {
-	if s.Active.NotFinalized {
-		l.add(Problem{
-			ID: siteUnshared, Text: "This site shares no silences with the other one, repeats its notifications, and fills no holes.",
-			Mend: "It begins to do so " + protocol.Finalize + ".",
-		})
-		return
-	}
 	if s.Error != "" && s.Active.OtherDown == nil {
 		l.add(Problem{
 			ID: siteUnshared, Text: "This site cannot take over silences, rule groups, deletions or missing samples from the other one: " + s.Error,

@@ -122,6 +122,7 @@ func (c *checker) nodeState() *nodeState {
 	if lastError := c.backupError.Load(); lastError != nil {
 		s.backupError = (*lastError)()
 	}
+	s.oldPeers = c.oldPeers.recent()
 	if cause := c.queryLogError.Load(); cause != nil {
 		s.queryLogError = (*cause)()
 	}

@@ -34,6 +34,7 @@ var describers = map[string]func(l *list, n *cluster.NodeStatus, s Condition) Pr
 	},
 	slowStart:     describeSlowStart,
 	queryLogFails: describeQueryLog,
+	peerTooOld:    describePeerTooOld,
 	queriesWait:   describeQueriesWait,
 	rulesStuck:    describeRulesStuck,
 	accessLost:    describeAccessLost,
@@ -251,16 +252,11 @@ var describers = map[string]func(l *list, n *cluster.NodeStatus, s Condition) Pr
 		}
 	},
 	"deltas-omitted": func(_ *list, n *cluster.NodeStatus, s Condition) Problem { // Text: from what
-		p := Problem{
+		return Problem{
 			about: s.Text,
 			Text:  fmt.Sprintf("%s leaves OpenTelemetry deltas out of %s, because the receiver would compute wrong rates from them.", n.Name, strings.ReplaceAll(s.Text, "_", " ")),
 			Mend:  `Record their rates with a rule, and pass those on. To end this warning, exclude the series with __temporality__="delta".`,
 		}
-		if s.Text == "standby" {
-			p.Text = n.Name + " does not replicate OpenTelemetry deltas to a standby that runs an earlier release."
-			p.Mend = "Upgrade all nodes of the standby."
-		}
-		return p
 	},
 	"samples-displaced": func(_ *list, n *cluster.NodeStatus, _ Condition) Problem {
 		return Problem{

@@ -68,7 +68,9 @@ type nodeState struct {
 	backupError string
 	// queryLogError is why the query log loses lines; nil if it does not.
 	queryLogError error
-	sending       sender.Overview
+	// oldPeers describes the sites and regions that are refused because of their release.
+	oldPeers []string
+	sending  sender.Overview
 }
 
 const (
@@ -129,6 +131,9 @@ func conditionsOf(now time.Time, c *nodeState) (conditions []cluster.HealthCondi
 	conditions = slices.Concat(conditions, notificationConditions(c), discoveryConditions(c), remoteWriteConditions(c.sending))
 	if d := c.duplicates; d.Targets > 0 {
 		add("duplicate-targets", int64(d.Targets), fmt.Sprintf("%s and %s, with %s", d.A, d.B, d.A.Public))
+	}
+	for _, peer := range c.oldPeers {
+		add(peerTooOld, 0, peer)
 	}
 	if c.queryLogError != nil {
 		add(queryLogFails, 0, c.queryLogError.Error())

@@ -60,6 +60,7 @@ type Monitor struct {
 	colliding     atomic.Pointer[func() (series.Labels, bool)]
 	queryLogError atomic.Pointer[func() error]
 	certificates  atomic.Pointer[Certificates]
+	oldPeers      oldPeers
 
 	alertmanager      atomic.Pointer[func() alertmanager.Status]
 	remoteWriteStatus atomic.Pointer[func() sender.Overview]

@@ -253,6 +253,7 @@ var kinds = []kind{
 	{"queries-refused", Warning, later, later},
 	{"connections-refused", Warning, 0, 0},
 	{queriesWait, Warning, time.Minute, 0},
+	{peerTooOld, Warning, 0, 0},
 	{"deltas-omitted", Warning, 0, 0},
 	{"samples-displaced", Warning, 0, 0},
 	{"rules-slow", Warning, 0, 0},

@@ -115,8 +115,8 @@ func (l *list) rivals(s *cluster.StandbyStatus) {
 				ID: twoPrimaries, about: other.URL,
 				Text: fmt.Sprintf("Both this site (term %d) and the one at %s (term %d) are primaries. They store different samples, and both send alerts.",
 					s.Term, other.URL, other.Term),
-				Mend: "The site with the lower term yields once it reaches the other through barograph.follow, if both have finalized the upgrade to 0.5.0. " +
-					"Otherwise give the site that is to yield that section, and run barograph cluster demote there.",
+				Mend: "The site with the lower term yields once it reaches the other through barograph.follow. " +
+					"If that does not happen, give the site that is to yield that section, and run barograph cluster demote there.",
 			})
 		}
 	}

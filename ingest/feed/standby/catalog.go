@@ -3,8 +3,6 @@ package standby
 import (
 	"context"
 	"time"
-
-	"github.com/barograph-db/barograph/ingest/feed/standby/wire"
 )
 
 const (
@@ -12,8 +10,6 @@ const (
 	// primary that has lost its disks comes back empty, and the standby then has the only copy of its groups. The same
 	// goes for a primary whose Raft group was recovered without them.
 	keepGroups = 24 * time.Hour
-	// unsupportedInterval is how often a primary that sends no catalog is asked whether it has been upgraded.
-	unsupportedInterval = 10 * time.Minute
 	// mirrorTimeout limits how long storing groups delays the next samples. The next round stores the rest.
 	mirrorTimeout = 30 * time.Second
 )
@@ -51,9 +47,6 @@ func (m Cursor) KeepsGroupsUntil() time.Time {
 // mirrorGroups fetches the buckets of the primary's catalog that differ from the standby's, and stores them. A failure to do so
 // is logged and counted, but does not stop the replication of samples. Only errors that end the round are returned.
 func (l *leader) mirrorGroups(ctx context.Context) error {
-	if time.Since(l.unsupported) < unsupportedInterval && !l.target.Hurry {
-		return nil
-	}
 	own := l.opts.Groups()
 	header, changed, err := l.peer.catalogChanges(ctx, own)
 	if err != nil {
@@ -104,18 +97,9 @@ func (l *leader) reportMirror(ctx context.Context, err error) {
 	}
 
 	switch {
-	case err == nil:
-		if l.mirrorErr != nil || !l.unsupported.IsZero() {
-			l.opts.Logger.Info("Rule groups and pushed groups are replicated again")
-		}
-		l.unsupported = time.Time{}
-	case wire.RejectsCatalog(err):
-		if l.unsupported.IsZero() {
-			l.opts.Logger.Warn("The release of the primary does not send rule groups and pushed groups; upgrade it to replicate them", "region", l.opts.Region)
-		}
-		l.unsupported = time.Now()
-		err = nil // The standby has all that it can get.
-	case l.mirrorErr == nil:
+	case err == nil && l.mirrorErr != nil:
+		l.opts.Logger.Info("Rule groups and pushed groups are replicated again")
+	case err != nil && l.mirrorErr == nil:
 		l.opts.Logger.Warn("Could not replicate rule groups and pushed groups; retrying", "region", l.opts.Region, "err", err)
 	}
 	l.mirrorErr = err

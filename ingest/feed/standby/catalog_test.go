@@ -69,28 +69,23 @@ func TestGroupsCrossTheLinkOnlyWhenChanged(t *testing.T) {
 
 // A failure to read the groups neither removes any nor stops the samples.
 func TestGroupsThatCannotBeRead(t *testing.T) {
-	for text, retry := range map[string]time.Duration{
-		"no leader": time.Minute,
-		"malformed message between a region and its copy: question of kind 5": unsupportedInterval, // release 0.2.0
-	} {
-		bubble.Test(t, func(t *testing.T) {
-			w := newWorld(t, 1)
-			w.set(func() { w.groups = ruleGroups(0, 3) })
-			time.Sleep(90 * time.Second)
-			w.set(func() { w.groups, w.groupsErr = ruleGroups(2, 4), errors.New(text) })
-			time.Sleep(time.Minute)
-			now := time.Now().UnixMilli()
-			w.put(series.FromStrings("__name__", "m"), now, 1)
-			w.log.Add(series.Span{Mint: now, Maxt: now})
-			time.Sleep(time.Minute)
-			require.Zero(t, w.lacks())
-			w.requireMirrored(ruleGroups(0, 3))
+	bubble.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1)
+		w.set(func() { w.groups = ruleGroups(0, 3) })
+		time.Sleep(90 * time.Second)
+		w.set(func() { w.groups, w.groupsErr = ruleGroups(2, 4), errors.New("no leader") })
+		time.Sleep(time.Minute)
+		now := time.Now().UnixMilli()
+		w.put(series.FromStrings("__name__", "m"), now, 1)
+		w.log.Add(series.Span{Mint: now, Maxt: now})
+		time.Sleep(time.Minute)
+		require.Zero(t, w.lacks())
+		w.requireMirrored(ruleGroups(0, 3))
 
-			w.set(func() { w.groupsErr = nil })
-			time.Sleep(retry)
-			w.requireMirrored(ruleGroups(2, 4))
-		})
-	}
+		w.set(func() { w.groupsErr = nil })
+		time.Sleep(time.Minute)
+		w.requireMirrored(ruleGroups(2, 4))
+	})
 }
 
 // A primary that has lost its disks must not take the standby's groups with it.

@@ -55,7 +55,7 @@ type Cursor struct {
 	Site Site `json:"site,omitzero"`
 }
 
-// withDeltas returns the cursor of a standby that takes deltas. The region has left them out so far, so its raw samples are
+// withDeltas returns the cursor of a standby that takes deltas. If it has run a release that did not, its raw samples are
 // compared once more.
 func (m Cursor) withDeltas() Cursor {
 	if !m.Deltas && m.At != 0 {
@@ -100,11 +100,10 @@ func (m Cursor) Newest() (all []feed.TimeRange) {
 
 // Older returns the backlog of the newest slot before that time, from the first to the last sample. It returns false if
 // there is none.
-func (m Cursor) Older() (older feed.TimeRange, some bool) { return m.older(false) }
-
-// older is like Older. With byMonth, a month that is copied as it is stored is a single slot. Its chunks span several days, so
-// reading it by the day would send each of them several times.
-func (m Cursor) older(byMonth bool) (older feed.TimeRange, some bool) {
+//
+// A month that is copied as it is stored is a single slot. Its chunks span several days, so reading it by the day would send each of
+// them several times.
+func (m Cursor) Older() (older feed.TimeRange, some bool) {
 	from := m.At - recent.Milliseconds()
 	for _, o := range slices.Backward(m.Backlog) {
 		if o.Mint >= from {
@@ -118,7 +117,7 @@ func (m Cursor) older(byMonth bool) (older feed.TimeRange, some bool) {
 		if older.Maxt < m.Stored {
 			first = slotStart(older.Maxt, storedSlot)
 		}
-		if month := series.MonthOf(older.Maxt); byMonth && month.Maxt < m.Stored {
+		if month := series.MonthOf(older.Maxt); month.Maxt < m.Stored {
 			first = month.Mint
 		}
 

@@ -43,7 +43,7 @@
 //
 // All nodes read, compare and store. The leader gives each partition to one of its replicas, and each node one URL of the region.
 // Both stay the same from round to round, since a node's session has the labels of its series. A node whose task fails is left
-// out for a while. Until the cluster supports protocol.Sites, the leader carries out all tasks itself.
+// out for a while.
 //
 //	leader ── plan: what is next? ── team: whose is it? ── task ─► worker, on each node ── Peer ─► region
 //
@@ -62,8 +62,7 @@
 // where the standby still keeps raw samples. The digests of such a day differ for good, but it leaves the backlog once it is read.
 //
 // A month that lies wholly in that time is copied at once, since the region keeps it in one part, with chunks of several days. It is
-// divided by series into pages, each of which is a short task. Until both sites have finalized 0.6.0 there are no pages, and it is
-// copied day by day.
+// divided by series into pages, each of which is a short task.
 //
 // What the region has lost for good is recorded in the cursor, so that queries and backups of the standby report it too.
 // They also report the part of the backlog that is more than a routine comparison (Cursor.Uncopied).

@@ -41,7 +41,6 @@ type leader struct {
 	roundErr, waveErr, mirrorErr error
 	failingSince                 time.Time // zero while rounds succeed
 	announced                    bool      // It was logged that this node leads.
-	unsupported                  time.Time // when the primary last rejected a request for the catalog because of its release
 
 	// roundTime is began by the cluster's time.
 	roundTime time.Time
@@ -135,13 +134,9 @@ func (l *leader) round(ctx context.Context) error {
 	for _, d := range deletions {
 		changes.Unverified = append(changes.Unverified, d.Span)
 	}
-	l.plan.paged = l.peer.servesPages.Load() && l.opts.Store.IsPaged()
 	retention := l.opts.Retention()
-	takesDeltas := l.opts.TakesDeltas != nil && l.opts.TakesDeltas()
 	l.plan.learn(func(c Cursor) Cursor {
-		if takesDeltas {
-			c = c.withDeltas()
-		}
+		c = c.withDeltas()
 		c.Rechecked = rechecked
 		return c.Learn(changes, l.roundTime, retention)
 	})

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cluster/remote"
 	"github.com/barograph-db/barograph/cluster/throttle"
 	"github.com/barograph-db/barograph/ingest/feed/standby/source"
@@ -27,7 +28,7 @@ const (
 )
 
 var endpoint = remote.Endpoint{
-	Path: source.Path, ConfigKey: "barograph.follow", Unsupported: "its release can't be followed, or the URL is wrong",
+	Path: source.Path, ConfigKey: "barograph.follow", Unsupported: "its release is too old, or the URL is wrong",
 }
 
 // header tells the region who this standby is, and how far it has got.
@@ -35,7 +36,6 @@ func (o *Options) header() http.Header {
 	cursor := o.State.Cursor()
 	s := source.Standby{ID: o.ClusterID, Name: o.Name, BacklogSeconds: int64(cursor.BacklogLength().Seconds())}
 	s.Active, s.WantsPushed = o.Active, o.WantsPushed
-	s.TakesDeltas = o.TakesDeltas == nil || o.TakesDeltas()
 	if cursor.At != 0 {
 		s.Until = time.UnixMilli(cursor.Until())
 	}
@@ -119,6 +119,9 @@ func (p *Peer) post(ctx context.Context, req remote.Request, count func(int) err
 	}
 	body := &watched{resp, watchdog, count}
 	r, name, err := wire.NewReader(body)
+	if err == nil && resp.Header.Get(source.PagesHeader) == "" {
+		err = errors.New("that site " + protocol.TooOld)
+	}
 	if err == nil && name != p.opts.Region {
 		err = fmt.Errorf("its --cluster.region is %q, and that of this standby is %q: a standby must have the name of its region", name, p.opts.Region)
 	}
@@ -127,7 +130,6 @@ func (p *Peer) post(ctx context.Context, req remote.Request, count func(int) err
 		return nil, cmp.Or(watchdog.Err(), fmt.Errorf("%s: %w", resp.URL(), err))
 	}
 	r.RegexLimits = p.opts.RegexLimits
-	p.servesPages.Store(resp.Header.Get(source.PagesHeader) != "")
 	return &response{r, body, resp.Header, requested}, nil
 }
 

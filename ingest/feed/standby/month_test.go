@@ -20,8 +20,6 @@ import (
 // oldMonth is a month of the region whose chunks cross midnights. Its series lie in two partitions, and have 64 kB each.
 type oldMonth struct {
 	series []chunk.Series
-	// These say which sites have yet to finalize the upgrade.
-	olderRegion, olderStandby bool
 
 	// The world's lock guards the remaining fields.
 	imports      map[series.Fingerprint]int
@@ -64,13 +62,13 @@ func (m *oldMonth) read(_ context.Context, shards *series.ShardSet, _, _ int64) 
 
 func (m *oldMonth) setup(w *world) {
 	few := func() int { return 1 }
-	w.serves.Store = feed.Store{Read: m.read, Active: few, Paged: func() bool { return !m.olderRegion }}
+	w.serves.Store = feed.Store{Read: m.read, Active: few}
 
 	// A page is one block, and takes longer than a round.
 	w.settings.Rate, w.settings.Every = 8<<10, 5*time.Second
 
 	w.configure = func(_ int, opts *Options, _ *Settings) {
-		opts.Store.Active, opts.Store.Paged = few, func() bool { return !m.olderStandby }
+		opts.Store.Active = few
 		opts.Retention = func() feed.Retention { return feed.Retention{Samples: w.kept, Longest: oldMonthRetention} }
 		opts.Import = func(_ context.Context, of feed.TimeRange, blocks [][]byte) error {
 			w.mu.Lock()
@@ -117,20 +115,6 @@ func TestOldMonthIsCopiedOnceInPages(t *testing.T) {
 				require.Equal(t, 1, m.imports[s.Fingerprint], s.Labels)
 			}
 			require.Less(t, m.largestPage, len(m.series)/4, "a page has less than half a partition")
-		})
-	}
-}
-
-func TestOldMonthIsCopiedByDayBeforeTheUpgrade(t *testing.T) {
-	for _, olderRegion := range []bool{true, false} {
-		bubble.Test(t, func(t *testing.T) {
-			m := newOldMonth(2)
-			m.olderRegion, m.olderStandby = olderRegion, !olderRegion
-			w := newWorld(t, 1, m.setup)
-			w.await(w.caughtUp)
-
-			require.Len(t, m.imports, len(m.series))
-			require.Less(t, m.longestRange, storedSlot)
 		})
 	}
 }
@@ -197,6 +181,6 @@ func TestDistantChangesOfAMonthAreReadApart(t *testing.T) {
 	c.At = 3 * month.Maxt
 	c.Backlog = feed.Backlog{{Span: firstDay, Changed: feed.AllPartitions()}, {Span: lastDay, Changed: feed.AllPartitions()}}
 
-	next, _ := c.older(true)
+	next, _ := c.Older()
 	require.Equal(t, lastDay, next.Span)
 }

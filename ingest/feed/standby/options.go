@@ -26,8 +26,6 @@ type Options struct {
 	Active bool
 	// WantsPushed makes the catalog of an active site include its pushed groups.
 	WantsPushed bool
-	// TakesDeltas reports whether all nodes of the standby know deltas and packed start timestamps; nil says that they do.
-	TakesDeltas func() bool
 	// State has the cursor, and Propose a command for it.
 	State   *State
 	Propose feed.Proposer
@@ -49,8 +47,6 @@ type Options struct {
 	LossNoticed func() int64
 	// Import stores the samples of some blocks as the region has stored them, on all nodes of the standby that are to have them.
 	Import func(ctx context.Context, of feed.TimeRange, blocks [][]byte) error
-	// Complete returns an error if Import can't reach all nodes at the moment.
-	Complete func() error
 	// Groups returns a catalog with the rule groups and pushed groups of the standby.
 	Groups func() *catalog.Catalog
 	// Mirror stores the groups of a catalog on all nodes of the standby, and with prune removes all others.

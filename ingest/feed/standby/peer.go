@@ -30,8 +30,6 @@ type Peer struct {
 	received func(bytes int)
 	// throttled counts the bytes that the rate applies to.
 	throttled atomic.Int64
-	// servesPages is what the last response has said.
-	servesPages atomic.Bool
 	// losses have come with the last changes.
 	losses atomic.Pointer[coverage.Coverage]
 	// recovered has come with the last catalog.
@@ -96,7 +94,7 @@ func (p *Peer) Losses(ctx context.Context) (coverage.Coverage, error) {
 	return resp.losses()
 }
 
-// losses returns what the other site lacks itself. A release before 0.6.0 counts as complete, since it could never end a warning.
+// losses returns what the other site lacks itself.
 func (r *response) losses() (coverage.Coverage, error) {
 	var lost coverage.Coverage
 	summary := r.header.Get(coverage.Header)
@@ -142,7 +140,7 @@ func (r *response) digests() (*feed.Digests, feed.Partitions, error) {
 	return event.Digests, event.Partitions, nil
 }
 
-// Probe returns an error unless the other site serves its feed. It costs that site nothing, and works with every release.
+// Probe returns an error unless the other site serves its feed. It costs that site nothing.
 func (p *Peer) Probe(ctx context.Context) error {
 	resp, err := p.tryURLs(ctx, &wire.Request{Digest: &feed.TimeRange{}}, nil, 0)
 	if errors.Is(err, remote.ErrBusy) {
@@ -157,19 +155,13 @@ func (p *Peer) Probe(ctx context.Context) error {
 	return err
 }
 
-// ServesPages asks the other site whether a Page may be Paged. That costs it nothing.
-func (p *Peer) ServesPages(ctx context.Context) (bool, error) {
-	_, _, err := p.Digests(ctx, feed.TimeRange{})
-	return p.servesPages.Load(), err
-}
-
 // Catalog returns the whole catalog of the other site.
 func (p *Peer) Catalog(ctx context.Context) (*catalog.Catalog, error) {
 	_, all, err := p.UpdateCatalog(ctx, &catalog.Catalog{})
 	return all, err
 }
 
-// WithPushed returns a Peer of an active site whose catalogs have the pushed groups too. Releases before 0.6.0 still omit them.
+// WithPushed returns a Peer of an active site whose catalogs have the pushed groups too.
 func (p *Peer) WithPushed() *Peer {
 	opts := *p.opts
 	opts.WantsPushed = true

@@ -26,8 +26,6 @@ type plan struct {
 	running feed.TimeRange
 	changed feed.Backlog
 
-	// paged says that both sites support pages, so that old months can be copied whole.
-	paged      bool
 	unfinished unfinished
 
 	compared       map[int64]comparison // by the start of the slot
@@ -101,17 +99,16 @@ func (p *plan) due(b feed.Backlog) Cursor {
 func (p *plan) newest() []feed.TimeRange { return p.due(p.cursor.Backlog).Newest() }
 
 // next begins the next step for the older backlog, newest first. It returns false if there is nothing to do now.
-func (p *plan) next(now time.Time, hurry, canImport bool) (step, bool) {
+func (p *plan) next(now time.Time, hurry bool) (step, bool) {
 	s, ok := p.nextToCompare(now, hurry)
-	if differing, some := p.due(p.differing).older(p.paged); some && (!ok || differing.Maxt >= s.Mint) {
+	if differing, some := p.due(p.differing).Older(); some && (!ok || differing.Maxt >= s.Mint) {
 		s, ok = step{copyTask, differing}, true
 	}
 
-	stored := s.Maxt < p.cursor.Stored
-	if !ok || stored && !canImport {
+	if !ok {
 		return step{}, false
 	}
-	if stored && s.kind == copyTask {
+	if s.Maxt < p.cursor.Stored && s.kind == copyTask {
 		s.kind = importTask
 		p.unfinished.begin(s.Span)
 	}
@@ -131,7 +128,7 @@ func (p *plan) nextToCompare(now time.Time, hurry bool) (step, bool) {
 		unknown.Cursor = unknown.Done(feed.TimeRange{Span: r.Span, Partitions: r.Partitions()})
 	}
 	for {
-		r, ok := unknown.older(p.paged)
+		r, ok := unknown.Older()
 		if !ok {
 			return step{}, false
 		}

@@ -30,7 +30,7 @@ func (p *planOfOneSlot) change(partitions feed.Partitions) {
 // work runs the steps that are due until it has compared n partitions, and returns those.
 func (p *planOfOneSlot) work(n int) (compared feed.Partitions) {
 	for compared.Len() < n {
-		s, ok := p.next(p.now, false, true)
+		s, ok := p.next(p.now, false)
 		if !ok {
 			break
 		}

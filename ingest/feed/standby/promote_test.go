@@ -11,34 +11,30 @@ import (
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
 
-func TestPromote(t *testing.T) {
+func promoted(m Cursor) (Cursor, error) {
+	m.Promoted = time.Now().UnixMilli()
+	m.Number++
+	return m, nil
+}
+
+func TestChangeIsRepeatedAfterAFasterOne(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		s, at := NewState(), time.Now()
-		proposals := 0
-		propose := func(_ context.Context, _ string, proposed []byte) ([]byte, error) {
+		s, proposals := NewState(), 0
+		followed := Cursor{Cursor: feed.Cursor{Number: 1, Stamp: []byte{1}, At: time.Now().UnixMilli()}}
+		require.NoError(t, change(t.Context(), s, func(_ context.Context, _ string, proposed []byte) ([]byte, error) {
+			if proposals == 0 {
+				s.Apply(command(followed))
+			}
 			proposals++
 			return s.Apply(proposed), nil
-		}
-		require.ErrorIs(t, promote(t.Context(), s, propose, at), ErrEmpty)
-		require.Zero(t, proposals)
+		}, func(m Cursor) (Cursor, error) {
+			m.Stamp = []byte{1}
+			return promoted(m)
+		}))
 
-		followed := Cursor{Cursor: feed.Cursor{Number: 1, Stamp: []byte{1}, At: at.Add(-time.Minute).UnixMilli()}}
-		s.Apply(command(followed))
-		// The node that follows is faster.
-		require.NoError(t, promote(t.Context(), s, func(ctx context.Context, _ string, proposed []byte) ([]byte, error) {
-			if proposals == 0 {
-				next := followed
-				next.Number++
-				s.Apply(command(next))
-			}
-			return propose(ctx, StateName, proposed)
-		}, at))
 		require.Equal(t, 2, proposals)
-		m := s.Cursor()
-		require.Equal(t, at.UnixMilli(), m.Promoted)
-		require.Equal(t, followed.At, m.Until(), "rules continue from then")
-		require.NoError(t, promote(t.Context(), s, propose, at.Add(time.Second)))
-		require.Equal(t, m, s.Cursor())
+		require.NotZero(t, s.Cursor().Promoted)
+		require.Equal(t, followed.At, s.Cursor().Until(), "rules continue from then")
 	})
 }
 
@@ -50,9 +46,9 @@ func TestPromotedFollowsNoMore(t *testing.T) {
 		time.Sleep(150 * time.Second) // between two rounds
 		m := w.state.Cursor()
 		require.NotZero(t, m.At)
-		require.NoError(t, promote(t.Context(), w.state, func(_ context.Context, _ string, proposed []byte) ([]byte, error) {
+		require.NoError(t, change(t.Context(), w.state, func(_ context.Context, _ string, proposed []byte) ([]byte, error) {
 			return w.state.Apply(proposed), nil
-		}, time.Now()))
+		}, promoted))
 		received := w.received()
 		w.write(time.Now())
 		time.Sleep(10 * time.Minute)

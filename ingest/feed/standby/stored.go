@@ -49,8 +49,7 @@ func (r *storedResponse) touched() feed.TimeRange {
 // Page selects stored series of the other site.
 type Page struct {
 	feed.TimeRange
-	// Paged lets a response end within a partition, for which the other site must serve pages. From is then where it begins: 0, or a
-	// prefix in the first partition.
+	// Paged lets a response end within a partition. From is then where it begins: 0, or a prefix in the first partition.
 	Paged bool
 	From  feed.Prefix
 }
@@ -128,13 +127,6 @@ func (p *Peer) fetchStored(ctx context.Context, of Page) (*storedResponse, error
 // importStored copies some partitions of a time range as the primary has stored them.
 func (w *worker) importStored(ctx context.Context, peer *Peer, t task) (result, error) {
 	of := t.Ranges[0]
-
-	// A bulk import leaves out windows where the standby keeps raw samples. The method of release 0.2.0 may replace these, so
-	// such days wait until all nodes are upgraded.
-	keptRaw := w.opts.Clock.Since(time.UnixMilli(of.Maxt)) < w.opts.Retention().Samples
-	if c := w.opts.cluster; keptRaw && c != nil && !c.usesBulk() {
-		return result{Postponed: []feed.TimeRange{of}}, nil
-	}
 
 	// Blocks are imported whole, so they wait until the primary has applied these deletions.
 	if slices.ContainsFunc(w.ownDeletions(), func(d feed.Deletion) bool { return d.Overlaps(of.Span) }) {

@@ -12,7 +12,6 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/ingest/share"
 )
@@ -58,7 +57,7 @@ func newTeam(f *Follower) *team {
 
 // members returns the living nodes that take tasks, and the placement. That is nil if the leader works alone.
 func (t *team) members() (ids []placement.NodeID, p *placement.Placement) {
-	if t.peers != nil && t.peers.AllSupport(protocol.Sites) {
+	if t.peers != nil {
 		p = t.peers.Placement()
 	}
 	if p != nil {

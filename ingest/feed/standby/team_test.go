@@ -69,7 +69,9 @@ func TestPartitionsStayWithTheirReplicas(t *testing.T) {
 
 	var all feed.Partitions
 	for id, own := range after {
-		require.Zero(t, own.Without(partsOn(p, id)), "a node reads only what it holds")
+		for shard := range own.Shards().Overlapping(p.Bits).All() {
+			require.True(t, p.Holds(shard, id), "a node reads only what it holds")
+		}
 		require.Zero(t, before[id].Without(own), "it loses nothing when another node fails")
 		require.Zero(t, all.And(own))
 		all = all.With(own)

@@ -27,7 +27,7 @@ func (l *leader) continueBacklog(ctx context.Context) {
 	if l.wave != nil || time.Now().Before(l.nextWave) {
 		return
 	}
-	if next, ok := l.plan.next(l.opts.Clock.Now(), l.target.Hurry, l.opts.Complete() == nil); ok {
+	if next, ok := l.plan.next(l.opts.Clock.Now(), l.target.Hurry); ok {
 		l.startWave(ctx, next)
 		return
 	}
@@ -46,7 +46,7 @@ func (l *leader) startWave(ctx context.Context, s step) {
 	}
 	for _, a := range tasks {
 		a.task.Rate = rate / int64(len(tasks))
-		if s.kind == importTask && l.plan.paged {
+		if s.kind == importTask {
 			a.task.Paged, a.task.From = true, l.plan.unfinished.resumeAt(a.task.Ranges[0].Partitions)
 		}
 	}

@@ -226,7 +226,6 @@ func (w *world) start() {
 	require.NoError(w.t, err)
 	opts := Options{
 		Region: "shanghai", State: w.state, Retention: func() feed.Retention { return feed.Retention{Samples: w.kept, Longest: 6 * time.Hour} },
-		Complete: func() error { return nil },
 		Groups: func() (c *catalog.Catalog) {
 			w.set(func() { c = w.mirrored })
 			return c
@@ -281,7 +280,7 @@ func (w *world) start() {
 	for i, node := range newFakeNodes(w.t, w.size) {
 		opts, settings := opts, w.settings
 		opts.Leads = func() bool { return i == 0 }
-		opts.cluster = NewCluster(node, w.state, nil)
+		opts.cluster = NewCluster(node, w.state)
 		if w.configure != nil {
 			w.configure(i, &opts, &settings)
 		}

@@ -14,10 +14,10 @@ import (
 )
 
 var (
-	errOwnURLs      = errors.New("the URLs in barograph.follow lead only to this site itself")
-	errNotActive    = errors.New("the site at the URLs in barograph.follow runs without mode: active")
-	errNotFinalized = errors.New("both sites must have finalized their upgrade to 0.5.0")
-	errThirdSite    = errors.New("barograph.follow names more than one other active site, but a region can have only two")
+	errOwnURLs   = errors.New("the URLs in barograph.follow lead only to this site itself")
+	errNotActive = errors.New("the site at the URLs in barograph.follow runs without mode: active")
+	errNoStatus  = errors.New("the other site does not report its role: its release is too old, or a proxy blocks " + Path)
+	errThirdSite = errors.New("barograph.follow names more than one other active site, but a region can have only two")
 )
 
 // active reports whether this site is one of two active ones.
@@ -42,7 +42,7 @@ func (v view) whyNoPartner() error {
 	case v.find(func(o *Status) bool { return o.Active || o.Primary }) == nil:
 		return errNotActive
 	}
-	return errNotFinalized
+	return errNoStatus
 }
 
 // partner returns the other active site, or why there is none.
@@ -50,7 +50,7 @@ func (s *Site) partner() (*Status, error) {
 	v := s.watcher.view()
 	other := v.partner()
 	switch {
-	case other == nil || !s.finalized():
+	case other == nil:
 		return nil, v.whyNoPartner()
 	case v.find(func(o *Status) bool { return o.Active && o != other }) != nil:
 		return nil, errThirdSite
@@ -67,9 +67,6 @@ func (s *Site) connect(other *Status) *standby.Peer {
 
 // NotifiesFirst reports whether this active site sends notifications without waiting for the other one.
 func (s *Site) NotifiesFirst() bool {
-	if !s.finalized() {
-		return true
-	}
 	m, other := s.cursor(), s.watcher.view().partner()
 	switch {
 	case other == nil:

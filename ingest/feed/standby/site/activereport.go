@@ -24,13 +24,12 @@ func (s *Site) reportActive(r *sitestatus.Report, m standby.Cursor, v view) {
 	}
 
 	r.Active = &sitestatus.Active{
-		Notifies:     !s.watcher.settings().Silent && (other == nil || other.RulesStalled || s.NotifiesFirst()),
-		Silent:       s.watcher.settings().Silent,
-		OtherDown:    s.health.current(),
-		Series:       s.opts.Active.Series(),
-		Unfilled:     !pair.Complete() || s.unqueued(pair),
-		Differences:  s.differences(v),
-		NotFinalized: !s.finalized(),
+		Notifies:    !s.watcher.settings().Silent && (other == nil || other.RulesStalled || s.NotifiesFirst()),
+		Silent:      s.watcher.settings().Silent,
+		OtherDown:   s.health.current(),
+		Series:      s.opts.Active.Series(),
+		Unfilled:    !pair.Complete() || s.unqueued(pair),
+		Differences: s.differences(v),
 	}
 	if other != nil && other.Active {
 		r.Active.OtherSeries = other.Series
@@ -40,7 +39,7 @@ func (s *Site) reportActive(r *sitestatus.Report, m standby.Cursor, v view) {
 // unqueued reports whether there has been an outage that is not yet among the holes.
 func (s *Site) unqueued(pair standby.Pair) bool {
 	outages, current := s.opts.Active.Outages()
-	return s.finalized() && (!current || len(outages) > 0 && outages[len(outages)-1].Maxt > pair.Queued)
+	return !current || len(outages) > 0 && outages[len(outages)-1].Maxt > pair.Queued
 }
 
 // differences returns what keeps the sites from acting as one, each as the end of "The sites differ in".

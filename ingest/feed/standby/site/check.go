@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/ingest/feed/standby"
 )
 
@@ -50,9 +49,6 @@ func (s *Site) Check(ctx context.Context) Readiness {
 	}
 	if _, ok := s.opts.Peers.Leader(); !ok {
 		r.add("This site has no Raft leader, so it cannot be promoted.")
-	}
-	if !s.finalized() {
-		r.add("A promotion would neither catch up nor demote the primary. It does both %s.", protocol.Finalize)
 	}
 	if m.Site.Resigned != 0 {
 		r.add("The primary has not yet fetched this site's writes from the last switch.")

@@ -18,11 +18,6 @@ type Coverage struct {
 
 // Coverage implements ruler.Options.OtherSite.
 func (s *Site) Coverage() Coverage {
-	now := s.opts.Clock.Now().UnixMilli()
-	if !s.finalized() { // Nothing is filled.
-		return Coverage{Filled: now, Incomplete: series.Span{Maxt: now}}
-	}
-
 	m, v := s.cursor(), s.watcher.view()
 	pair := m.Site.Pair
 	c := Coverage{History: missingHistory(m), Filled: pair.Filled, Incomplete: series.Span{Mint: pair.Incomplete, Maxt: pair.FilledAt}}
@@ -48,9 +43,6 @@ func (s *Site) Coverage() Coverage {
 func (s *Site) Unfilled() []series.Span {
 	if !s.active() {
 		return s.uncopied()
-	}
-	if !s.finalized() { // Nothing is filled.
-		return nil
 	}
 	outages, current := s.opts.Active.Outages()
 	if !current {

@@ -189,7 +189,7 @@ func TestDrillWatchesThePrimary(t *testing.T) {
 func TestWhyAnActiveSiteHasNoPartner(t *testing.T) {
 	require.Equal(t, errOwnURLs, view{}.whyNoPartner())
 	require.Equal(t, errNotActive, view{sites: []*Status{{Finalized: true}}}.whyNoPartner())
-	require.Equal(t, errNotFinalized, view{sites: []*Status{{Active: true}}}.whyNoPartner())
+	require.Equal(t, errNoStatus, view{sites: []*Status{{Active: true}}}.whyNoPartner())
 }
 
 func TestFurtherStandbyRecognizesAnActivePair(t *testing.T) {

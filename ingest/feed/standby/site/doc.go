@@ -48,8 +48,4 @@
 //
 // A primary that has resigned keeps its rule groups until
 // its successor has taken over their changes, as above, but no samples are merged.
-//
-// Until its upgrade to 0.5.0 is finalized, a site only watches the others.
-//
-// Site.Run may be called once. All other methods may be called concurrently.
 package site

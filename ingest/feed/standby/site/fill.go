@@ -88,14 +88,8 @@ func (f *filler) fillNext(ctx context.Context) error {
 	}
 
 	raw := f.rawFrom(other)
-	if month, ok := nextMonth(pair, raw); ok && f.opts.Store.IsPaged() {
-		paged, err := peer.ServesPages(ctx)
-		if err != nil {
-			return err
-		}
-		if paged {
-			return f.fillMonth(ctx, peer, f.hole(piece{Span: month}, other))
-		}
+	if month, ok := nextMonth(pair, raw); ok {
+		return f.fillMonth(ctx, peer, f.hole(piece{Span: month}, other))
 	}
 
 	next, due := nextPiece(pair, now, raw)

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/ingest/feed/standby"
 	"github.com/barograph-db/barograph/storage/series"
@@ -20,16 +19,11 @@ import (
 // minute without samples is within the longest usual scrape interval.
 const gapThreshold = 70 * time.Second
 
-// fillsGaps reports whether this site and the other one both record gaps.
-func (s *Site) fillsGaps(other *Status) bool {
-	return s.opts.Peers.AllSupport(protocol.Release060) && other.FillsGaps
-}
-
 // FillsGaps reports whether this active site has gaps to fill, or is about to find out.
 func (s *Site) FillsGaps() bool {
 	pair := s.cursor().Site.Pair
 	other := s.watcher.view().partner()
-	return other != nil && s.fillsGaps(other) && (len(pair.Gaps) > 0 || s.opts.Clock.Since(time.UnixMilli(pair.Seen)) > gapThreshold)
+	return other != nil && other.FillsGaps && (len(pair.Gaps) > 0 || s.opts.Clock.Since(time.UnixMilli(pair.Seen)) > gapThreshold)
 }
 
 // OutOfTouch reports whether a time range overlaps a failure of the link that this active site has yet to record as a gap.

@@ -37,7 +37,6 @@ type soleNode struct {
 
 func (soleNode) Self() placement.NodeID           { return placement.NodeID{1} }
 func (soleNode) Leader() (placement.NodeID, bool) { return placement.NodeID{1}, true }
-func (soleNode) AllSupport(uint8) bool            { return true }
 func (soleNode) Handle(rpc.Method, rpc.Handler)   {}
 
 func (n soleNode) Propose(_ context.Context, _ string, command []byte) ([]byte, error) {
@@ -57,12 +56,11 @@ func (l directLink) RoundTrip(r *http.Request) (*http.Response, error) {
 type listStore struct {
 	series []chunk.Series
 	reads  int
-	older  bool // It has yet to finalize the upgrade.
 }
 
 func (l *listStore) store() feed.Store {
 	return feed.Store{
-		Active: func() int { return 1 }, Paged: func() bool { return !l.older },
+		Active: func() int { return 1 },
 		Read: func(_ context.Context, shards *series.ShardSet, _, _ int64) (chunk.SeriesSet, *series.ShardSet, error) {
 			found := slices.DeleteFunc(slices.Clone(l.series), func(s chunk.Series) bool { return !shards.Has(s.Fingerprint) })
 			l.reads += len(found)
@@ -106,7 +104,7 @@ func newActiveSite(t *testing.T, own, other *listStore, history series.Span) *Si
 
 	node, logger := soleNode{state: standby.NewState()}, slog.New(slog.DiscardHandler)
 	s := New(Options{
-		ClusterID: func() string { return "new" }, Peers: node, State: node.state, Replication: standby.NewCluster(node, node.state, nil),
+		ClusterID: func() string { return "new" }, Peers: node, State: node.state, Replication: standby.NewCluster(node, node.state),
 		Store: own.store(), Deletions: &feed.Deletions{}, Logger: logger,
 		Active:    &ActiveOptions{SelfJob: "barograph", LoopbackTargets: func() []labels.Labels { return nil }},
 		Retention: func() feed.Retention { return feed.Retention{Samples: day, Longest: 100 * day} },
@@ -170,16 +168,4 @@ func TestNewLeaderContinuesAMonth(t *testing.T) {
 		}
 		require.Len(t, own.series, len(other.series)-1)
 	})
-}
-
-func TestMonthIsFilledByDayBeforeTheUpgrade(t *testing.T) {
-	for _, otherIsOlder := range []bool{true, false} {
-		bubble.Test(t, func(t *testing.T) {
-			month := series.MonthOf(time.Now().Add(-45 * day).UnixMilli())
-			f := &filler{Site: newActiveSite(t, &listStore{older: !otherIsOlder}, &listStore{older: otherIsOlder}, month)}
-
-			require.NoError(t, f.fillNext(t.Context()))
-			require.Equal(t, &series.Span{Mint: month.Mint, Maxt: month.Maxt - day.Milliseconds()}, f.cursor().Site.Pair.History)
-		})
-	}
 }

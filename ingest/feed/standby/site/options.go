@@ -68,6 +68,9 @@ type Options struct {
 	// CheckNode returns what would keep this node from working as a primary, in sentences.
 	CheckNode func(context.Context) []string
 
+	// TooOld is called with the description of a site that is refused because of its release.
+	TooOld func(peer string)
+
 	Logger *slog.Logger
 
 	// Clock has the cluster's time; nil is the machine's clock.

@@ -10,7 +10,6 @@ import (
 	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/ingest/feed/standby"
-	"github.com/barograph-db/barograph/ingest/feed/standby/wire"
 	"github.com/barograph-db/barograph/ingest/merge"
 	"github.com/barograph-db/barograph/storage/backoff"
 	"github.com/barograph-db/barograph/storage/chunk"
@@ -73,9 +72,6 @@ type pass struct {
 func (s *Site) newPass(ctx context.Context, other *Status) (*pass, error) {
 	peer := s.connect(other)
 	theirs, err := peer.Catalog(ctx)
-	if err != nil && wire.RejectsCatalog(err) {
-		theirs, err = &catalog.Catalog{}, nil
-	}
 	if err != nil {
 		return nil, fmt.Errorf("read the groups of the other site: %w", err)
 	}

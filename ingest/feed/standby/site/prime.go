@@ -32,9 +32,6 @@ func unprimed(p standby.Pair, outages []Outage, now time.Time) (last Outage, wai
 
 // HoldsRepeats reports whether the pushed groups of this active site may have newer values at the other one.
 func (s *Site) HoldsRepeats() bool {
-	if !s.finalized() {
-		return false
-	}
 	outages, current := s.opts.Active.Outages()
 	if !current { // There may have been one.
 		return time.Since(s.created) < primeTimeout

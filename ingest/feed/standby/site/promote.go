@@ -11,8 +11,6 @@ import (
 
 	"github.com/prometheus/common/model"
 
-	"github.com/barograph-db/barograph/cluster/protocol"
-	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/ingest/feed/standby"
 	"github.com/barograph-db/barograph/storage/backoff"
 )
@@ -38,20 +36,6 @@ type PromoteOptions struct {
 
 // Promote makes this site the primary, or begins a planned switch if there is a primary to catch up with.
 func (s *Site) Promote(ctx context.Context, o PromoteOptions) error {
-	if !s.finalized() {
-		if s.cursor().IsPrimary() {
-			return nil
-		}
-		if s.active() {
-			return RefusedError{errors.New("an active site can be promoted " + protocol.Finalize)}
-		}
-		err := s.opts.Replication.Promote(ctx)
-		if errors.Is(err, standby.ErrEmpty) {
-			return RefusedError{err}
-		}
-		return err
-	}
-
 	v := s.watcher.refresh(ctx, probeInterval, request{Details: true, Configuration: true})
 	drill := s.watcher.settings().Silent && !s.active()
 	if m := s.cursor(); !drill && !o.Force && !m.IsPrimary() && m.Site.Phase == "" {
@@ -237,7 +221,7 @@ func (s *Site) endDrill(ctx context.Context, m *standby.Cursor) {
 
 // AwaitPromotion waits for the end of a planned switch, which goes on if ctx ends first.
 func (s *Site) AwaitPromotion(ctx context.Context) error {
-	for s.finalized() {
+	for {
 		m := s.cursor()
 		switch {
 		case m.IsPrimary():
@@ -249,7 +233,6 @@ func (s *Site) AwaitPromotion(ctx context.Context) error {
 		}
 		backoff.Sleep(ctx, tickInterval/5)
 	}
-	return nil
 }
 
 // Demote makes this site a standby. On a standby, it cancels a planned switch.
@@ -262,8 +245,6 @@ func (s *Site) Demote(ctx context.Context) error {
 		case primary && !m.Site.Drill && silentDrill:
 			return RefusedError{errors.New("the other site is in a drill, with notifications disabled, so nobody would be paged; " +
 				"to end the drill, demote that site; to switch, enable its notifications, and promote it")}
-		case primary && !s.finalized(): // It will compare all of its samples.
-			*m = standby.Cursor{Cursor: feed.Cursor{Number: m.Number, Stamp: []byte{}}}
 		case primary || m.Site.Phase == standby.HandingOver:
 			resign(m, s.opts.Clock.Now())
 		case m.Site.Phase != "":

@@ -80,7 +80,7 @@ func (r *Refusals) Periods() []series.Span {
 // for their end, because a restart would forget them.
 func (s *Site) runRefusals(ctx context.Context) {
 	for backoff.Sleep(ctx, shareInterval) {
-		if !s.decides() || s.cursor().Site.Pair.Since == 0 || !s.fillsGaps(s.watcher.lastPartner()) {
+		if !s.decides() || s.cursor().Site.Pair.Since == 0 || !s.watcher.lastPartner().FillsGaps {
 			continue
 		}
 

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cluster/sitestatus"
 	"github.com/barograph-db/barograph/ingest/feed/standby"
 	"github.com/barograph-db/barograph/storage/coverage"
@@ -122,8 +121,8 @@ func withoutCredentials(text string) string {
 	return u.Redacted()
 }
 
-// ManualSteps are what is left to do after a promotion if either site cannot switch by itself.
-const ManualSteps = "Stop the former primary, run barograph import with its data directories, and start it with this site's URLs " +
+// manualSteps are what is left to do after a promotion if the former primary cannot switch by itself.
+const manualSteps = "Stop the former primary, run barograph import with its data directories, and start it with this site's URLs " +
 	"under barograph.follow. If it has ever been promoted, also run barograph cluster demote there."
 
 // advice returns what is left to do after a promotion, in sentences.
@@ -135,8 +134,6 @@ func (s *Site) advice(m standby.Cursor, v view) (all []string) {
 	case m.Site.Drill:
 		return []string{"This is a drill, because notifications were disabled at the promotion: no site is demoted, and /-/primary does not send writers here. " +
 			"End it with barograph cluster demote. To take over instead, enable notifications, and promote this site again."}
-	case !s.finalized():
-		return []string{"No site was demoted, and nothing is fetched from the former primary: sites do that " + protocol.Finalize + ".", ManualSteps}
 	case rival != nil && s.obstacle(rival) != "":
 		all = append(all, "The other site is still a primary, because "+s.obstacle(rival)+".", s.remedy(rival))
 	}
@@ -148,7 +145,7 @@ func (s *Site) advice(m standby.Cursor, v view) (all []string) {
 		}
 		text += ". This site fetches that once the former primary runs with this site's URLs under barograph.follow, and accepts its credentials."
 		if !m.Site.PrimaryFinalized {
-			text += " If its upgrade to 0.5.0 is not finalized, run barograph import with its data directories first."
+			text += " If its release is too old for that, or a proxy blocks its status, run barograph import with its data directories first."
 		}
 		all = append(all, text)
 	}
@@ -163,9 +160,9 @@ func (s *Site) obstacle(primary *Status) string {
 	case primary.PartlyFollows:
 		return "only some of its nodes have been restarted with barograph.follow"
 	case primary.ID == "":
-		return "it runs a release before 0.5.0"
+		return "it does not answer at " + Path
 	case !primary.Finalized:
-		return "its upgrade to 0.5.0 is not finalized"
+		return "its release is too old"
 	case !primary.Follows:
 		return "it has no barograph.follow that names this site"
 	case primary.omits(s.opts.ClusterID()):
@@ -182,7 +179,7 @@ func (s *Site) obstacle(primary *Status) string {
 func (s *Site) remedy(primary *Status) string {
 	switch {
 	case !primary.Finalized:
-		return ManualSteps
+		return manualSteps
 	case !primary.Follows:
 		return "Restart it with this site's URLs under barograph.follow."
 	case primary.omits(s.opts.ClusterID()):

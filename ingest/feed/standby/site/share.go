@@ -54,7 +54,7 @@ func (s *Site) readCatalog(ctx context.Context, other *Status) (*partnerCatalog,
 
 // Alerting implements alertmanager.Pair.
 func (s *Site) Alerting(ctx context.Context) (own, other string, records map[string][]byte, _ error) {
-	if s.finalized() && s.watcher.view().partner() == nil { // The link may just have come back, and the receivers with it.
+	if s.watcher.view().partner() == nil { // The link may just have come back, and the receivers with it.
 		s.watcher.recheck(ctx, request{Details: s.decides()})
 	}
 	partner, err := s.partner()
@@ -132,7 +132,7 @@ func (s *Site) recordPartner(ctx context.Context, other *Status, recovered int64
 	return s.change(ctx, func(m *standby.Cursor) error {
 		now := s.opts.Clock.Now()
 		settled := true
-		if m.Primary == other.ID && s.fillsGaps(other) {
+		if m.Primary == other.ID && other.FillsGaps {
 			var c contact
 			c, settled = s.contactWith(other)
 			if settled {

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/peers"
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/ingest/feed/standby"
@@ -73,11 +72,9 @@ func (s *Site) startedAsPrimary() bool { return !s.opts.Follows || s.opts.Role.I
 // writes reports whether this node accepts writes.
 func (s *Site) writes() bool { return s.active() || s.startedAsPrimary() }
 
-func (s *Site) finalized() bool { return s.opts.Peers.AllSupport(protocol.Sites) }
-
 // decides reports whether this node takes the steps for its site.
 func (s *Site) decides() bool {
-	return s.finalized() && peers.IsLeader(s.opts.Peers) && s.opts.State.Cursor().Number >= s.opts.Role.Number
+	return peers.IsLeader(s.opts.Peers) && s.opts.State.Cursor().Number >= s.opts.Role.Number
 }
 
 // cursor returns the committed cursor, or what the node's role says if Raft is not that far.
@@ -195,9 +192,7 @@ func (s *Site) advance(ctx context.Context, now *situation) error {
 		if m.Number == 0 && s.startedAsPrimary() { // start_as takes effect.
 			m.Site.First, m.Site.Term = s.opts.Role.First, 1
 		}
-		if s.opts.Peers.AllSupport(protocol.Release060) {
-			now.recordFollowed(m)
-		}
+		now.recordFollowed(m)
 		if s.active() {
 			next = now.decideActive(m)
 			return nil
@@ -247,7 +242,7 @@ func (s *Site) Target() (standby.Target, error) {
 
 	// Conflicting samples go first. If that fails, current samples matter more, and the next attempt removes them.
 	reconciling := m.Site.Diverged && s.mergeErr.Load() == nil
-	if s.finalized() && (reconciling || !v.detailed() || v.newFork(s.opts.ClusterID(), m) != nil) {
+	if reconciling || !v.detailed() || v.newFork(s.opts.ClusterID(), m) != nil {
 		return standby.Target{}, standby.ErrPaused
 	}
 	return standby.Target{URLs: primary.urls, Hurry: m.Site.Phase == standby.CatchingUp}, nil

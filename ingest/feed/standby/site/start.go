@@ -37,7 +37,7 @@ func (s *Site) confirmPrimary(ctx context.Context) bool {
 
 	err := s.change(ctx, func(m *standby.Cursor) error {
 		switch {
-		case m.Number == 0 && (!s.finalized() || !s.opts.HasSamples()):
+		case m.Number == 0 && !s.opts.HasSamples():
 			recordStandby(m)
 		case m.Number == 0, m.IsPrimary() && s.objection(*m, v) != "":
 			resign(m, s.opts.Clock.Now())
@@ -59,7 +59,7 @@ func recordStandby(m *standby.Cursor) { m.Stamp = []byte{} }
 func (s *Site) objection(m standby.Cursor, v view) string {
 	self, other := s.opts.ClusterID(), v.primary()
 	if m.Number != 0 {
-		if other != nil && s.finalized() && !other.Leaderless && other.outranks(m.Site.Term, self) {
+		if other != nil && !other.Leaderless && other.outranks(m.Site.Term, self) {
 			return "another site is the primary, with a higher term"
 		}
 		return ""
@@ -122,7 +122,7 @@ func (s *Site) KeepRecordingWrites(ctx context.Context) error {
 }
 
 func (s *Site) tryRecordingWrites(ctx context.Context) (done bool) {
-	if s.opts.State.Cursor().Number == 0 || !s.finalized() {
+	if s.opts.State.Cursor().Number == 0 {
 		return false
 	}
 	return s.change(ctx, func(m *standby.Cursor) error {

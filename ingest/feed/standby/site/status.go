@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/peers"
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/ingest/feed/standby"
 	"github.com/barograph-db/barograph/ingest/merge"
@@ -36,7 +35,7 @@ type request struct {
 
 // Status is what a site says about itself. docs/formats/follow.md describes it.
 type Status struct {
-	// ID is that of the cluster. It is empty for a primary of release 0.4.0 or earlier, of which nothing else is known.
+	// ID is that of the cluster. It is empty for a primary whose status a proxy blocks, of which nothing else is known.
 	ID     string `json:"id"`
 	Name   string `json:"name"`
 	Region string `json:"region"`
@@ -46,6 +45,7 @@ type Status struct {
 	Term    uint64 `json:"term"`
 	Drill   bool   `json:"drill,omitempty"`
 
+	// Finalized is set by every site that is not too old to switch.
 	Finalized bool `json:"finalized"`
 	// Follows is set if it has barograph.follow. Reaches has the IDs of the sites that respond at those URLs, and Source that of
 	// the one which it has read last.
@@ -86,13 +86,13 @@ type Status struct {
 	// Unfilled is set if an active site lacks samples that its rules need. UpSince is the end of its last outage, in ms.
 	Unfilled bool  `json:"unfilled,omitempty"`
 	UpSince  int64 `json:"upSince,omitempty"`
-	// UnfilledUntil is the time after which such a site has all samples. It is 0 if it does not know, or runs release 0.5.0.
+	// UnfilledUntil is the time after which such a site has all samples. It is 0 if it does not know.
 	UnfilledUntil int64 `json:"unfilledUntil,omitempty"`
-	// FillsGaps is set if an active site has finalized the upgrade to 0.6.0. Apart is standby.Pair.Apart.
+	// FillsGaps is set by every active site that is not too old. Apart is standby.Pair.Apart.
 	FillsGaps bool        `json:"fillsGaps,omitempty"`
 	Apart     series.Span `json:"apart,omitzero"`
 
-	// Lag is how far a standby is behind its primary, and Every its barograph.follow.every. Release 0.5.0 sends neither.
+	// Lag is how far a standby is behind its primary, and Every its barograph.follow.every.
 	Lag   time.Duration `json:"lag,omitempty"`
 	Every time.Duration `json:"every,omitempty"`
 	// Followed is standby.Site.Followed.
@@ -103,7 +103,7 @@ type Status struct {
 
 	// urls are those at which the site has responded.
 	urls []string
-	// clone is set if it has the ID of this site. It is then treated like an earlier release.
+	// clone is set if it has the ID of this site. It can't switch then.
 	clone bool
 	// ownDrill is set if it was promoted as a drill while it followed this site.
 	ownDrill bool
@@ -174,7 +174,7 @@ func (s *Site) status(ctx context.Context, q request) Status {
 		status = Status{ID: status.ID, Number: status.Number, Primary: true}
 	}
 	status.Name, status.Region, status.Instance = s.opts.Name, s.opts.Region, s.watcher.instance
-	status.Finalized, status.Follows = s.finalized(), s.opts.Follows
+	status.Finalized, status.Follows = true, s.opts.Follows
 	v := s.watcher.view()
 	for _, other := range v.sites {
 		status.Reaches = append(status.Reaches, other.ID)
@@ -194,7 +194,7 @@ func (s *Site) status(ctx context.Context, q request) Status {
 	}
 	if s.active() {
 		status.Active, status.Series, status.Digests = true, s.opts.Active.Series(), s.opts.Active.Digests()
-		status.FillsGaps, status.Apart = s.opts.Peers.AllSupport(protocol.Release060), m.Site.Pair.Apart
+		status.FillsGaps, status.Apart = true, m.Site.Pair.Apart
 		s.describeCoverage(&status, m)
 	}
 	if !s.writes() {

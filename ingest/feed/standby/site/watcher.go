@@ -170,7 +170,7 @@ func (w *watcher) ask(ctx context.Context, url string, q request) (*Status, erro
 	}
 	resp, err := endpoint.Post(ctx, settings.Client, remote.Request{URL: url, Body: body})
 	if refused, ok := errors.AsType[*remote.StatusError](err); ok && refused.Code < http.StatusInternalServerError {
-		// Earlier releases have no status, and a proxy may not pass it on. Only a primary serves the change feed.
+		// A proxy may not pass the status on. Only a primary serves the change feed.
 		settings.URLs = []string{url}
 		if err := w.opts.Connect(settings, false).Probe(ctx); err != nil {
 			return nil, err
@@ -193,6 +193,9 @@ func (w *watcher) ask(ctx context.Context, url string, q request) (*Status, erro
 	if status.Region != w.opts.Region {
 		return nil, fmt.Errorf("%s: its --cluster.region is %.100q, and that of this site is %q: a standby must have the name of its region",
 			resp.URL(), status.Region, w.opts.Region)
+	}
+	if !status.Finalized { // It stays in the view, since it may be a rival primary.
+		w.opts.TooOld(fmt.Sprintf("the site %.100q", status.Name))
 	}
 	return status, nil
 }

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cluster/remote"
 	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/ingest/feed"
@@ -27,7 +28,7 @@ const Path = "/api/v1/region/follow"
 // TakeoverHeader marks the requests of a site that takes over, or has done so. A former primary serves only those.
 const TakeoverHeader = "Barograph-Takeover"
 
-// PagesHeader marks the responses of a site whose nodes all answer requests for pages (wire.Request.Paged).
+// PagesHeader marks the responses of a site whose nodes all answer requests for pages (wire.Request.Paged). Others are too old.
 const PagesHeader = "Barograph-Pages"
 
 // RecoveredHeader comes with the catalog of a site whose groups a recovery has emptied. It has feed.Deletions.Recovered.
@@ -49,8 +50,8 @@ type Options struct {
 	ClusterID func() string
 	// Retention returns how long raw samples are kept.
 	Retention func() time.Duration
-	// OmittedDeltas is called for each series of deltas that is left out, because a standby runs an earlier release.
-	OmittedDeltas func()
+	// TooOld is called with the description of a standby that is refused because of its release.
+	TooOld func(peer string)
 	// ForOtherSite adapts the alerting records of a catalog for the other active site. It is nil unless this one is active too.
 	ForOtherSite func(alerting map[string][]byte)
 
@@ -94,7 +95,11 @@ func (s *Source) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	standby := s.standbys.record(r)
-	store := s.storeFor(standby)
+	if !standby.TakesDeltas { // It would compute wrong rates from them.
+		s.opts.TooOld(fmt.Sprintf("the standby %q", standby.Name))
+		http.Error(w, "this standby "+protocol.TooOld, http.StatusBadRequest)
+		return
+	}
 	select {
 	case s.turns <- struct{}{}:
 		defer func() { <-s.turns }()
@@ -110,10 +115,10 @@ func (s *Source) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		if q.Digest.Partitions.Empty() { // The other site only wants the headers.
 			s.opts.Losses().SetHeaders(w.Header())
 		}
-		s.digests(r.Context(), store, s.begin(w), *q.Digest)
+		s.digests(r.Context(), s.begin(w), *q.Digest)
 		return
 	case q.Stored:
-		s.stored(r.Context(), store, s.begin(w), q)
+		s.stored(r.Context(), s.begin(w), q)
 		return
 	case len(q.TimeRanges) > 0:
 		s.samples(r.Context(), standby, s.begin(w), q)
@@ -172,9 +177,7 @@ func (s *Source) groups(ctx context.Context, w http.ResponseWriter, to Standby, 
 // begin begins a response.
 func (s *Source) begin(w http.ResponseWriter) *wire.Writer {
 	remote.SetStreamHeaders(w.Header())
-	if s.opts.IsPaged() {
-		w.Header().Set(PagesHeader, "true")
-	}
+	w.Header().Set(PagesHeader, "true")
 
 	control := http.NewResponseController(w)
 	extend := func() { _ = control.SetWriteDeadline(time.Now().Add(sendTimeout)) } // Not all connections have deadlines.
@@ -201,7 +204,7 @@ func (s *Source) samples(ctx context.Context, to Standby, out *wire.Writer, q *w
 		x.partitions = x.partitions.With(r.Partitions)
 	}
 
-	a := &response{Source: s, store: s.storeFor(to), out: out, session: x, left: int64(min(q.MaxBytes, math.MaxInt64))}
+	a := &response{Source: s, store: s.opts.Store, out: out, session: x, left: int64(min(q.MaxBytes, math.MaxInt64))}
 	stop := showLife(out)
 	err := a.send(ctx, q.TimeRanges)
 	if err == nil {
@@ -214,9 +217,10 @@ func (s *Source) samples(ctx context.Context, to Standby, out *wire.Writer, q *w
 }
 
 // stored sends the series of the request's time ranges with their chunks as they are stored.
-func (s *Source) stored(ctx context.Context, store store, out *wire.Writer, q *wire.Request) {
+func (s *Source) stored(ctx context.Context, out *wire.Writer, q *wire.Request) {
+	store := s.opts.Store
 	if q.From > 0 {
-		store.Store = store.Between(q.From, feed.LastPrefix)
+		store = store.Between(q.From, feed.LastPrefix)
 	}
 
 	a := &response{Source: s, store: store, out: out, paged: q.Paged, left: int64(min(q.MaxBytes, math.MaxInt64))}
@@ -229,9 +233,9 @@ func (s *Source) stored(ctx context.Context, store store, out *wire.Writer, q *w
 }
 
 // digests sends the digests of a time range. Partitions that can't be read are left out.
-func (s *Source) digests(ctx context.Context, store store, out *wire.Writer, of feed.TimeRange) {
+func (s *Source) digests(ctx context.Context, out *wire.Writer, of feed.TimeRange) {
 	stop := showLife(out)
-	d, missing, err := store.Digests(ctx, of)
+	d, missing, err := s.opts.Digests(ctx, of)
 	stop()
 	if ctx.Err() != nil {
 		return
@@ -247,7 +251,7 @@ func (s *Source) digests(ctx context.Context, store store, out *wire.Writer, of 
 // response writes the samples that a request has asked for.
 type response struct {
 	*Source
-	store   store
+	store   feed.Store
 	out     *wire.Writer
 	session *session    // nil for blocks
 	blocks  wire.Blocks // without a session
@@ -380,7 +384,7 @@ func (a *response) poll(p feed.TimeRange) (polled feed.Partitions, err error) {
 	}
 	packer := a.session.packer
 	packer.Begin(p.Span)
-	own, err := a.session.poller.Poll(p.Partitions.Shards(), p.Mint, p.Maxt, packer.Knows, a.store.filter(packer.Add))
+	own, err := a.session.poller.Poll(p.Partitions.Shards(), p.Mint, p.Maxt, packer.Knows, packer.Add)
 	if err != nil || own == nil {
 		return feed.Partitions{}, nil // Reading them shows what is wrong.
 	}

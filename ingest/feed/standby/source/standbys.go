@@ -16,8 +16,7 @@ import (
 )
 
 const (
-	// standbyHeader describes the standby that sends a request, in the syntax of a URL's query. Release 0.2.0 neither sends nor
-	// reads it.
+	// standbyHeader describes the standby that sends a request, in the syntax of a URL's query.
 	standbyHeader = "Barograph-Standby"
 	// forgetStandbyAfter is how long a standby is listed after its last request.
 	forgetStandbyAfter = 24 * time.Hour
@@ -36,7 +35,7 @@ type Standby struct {
 	Until time.Time `json:"until,omitzero"`
 	// BacklogSeconds is the total length of the older time ranges that it still has to read.
 	BacklogSeconds int64 `json:"backlogSeconds"`
-	// TakesDeltas says that all its nodes know deltas and packed start timestamps, which releases up to 0.3 do not.
+	// TakesDeltas says that all its nodes know deltas and packed start timestamps, without which it is refused.
 	TakesDeltas bool `json:"takesDeltas,omitempty"`
 	// Active is set for the other one of two active sites, which is not listed, and gets pushed groups only with WantsPushed.
 	Active      bool `json:"-"`
@@ -47,10 +46,7 @@ type Standby struct {
 
 // Header returns the header with which a standby describes itself.
 func (s Standby) Header() http.Header {
-	v := url.Values{"id": {s.ID}, "name": {s.Name}, "backlog": {strconv.FormatInt(s.BacklogSeconds, 10)}}
-	if s.TakesDeltas {
-		v.Set("deltas", "true")
-	}
+	v := url.Values{"id": {s.ID}, "name": {s.Name}, "deltas": {"true"}, "backlog": {strconv.FormatInt(s.BacklogSeconds, 10)}}
 	if s.Active {
 		v.Set("active", "true")
 	}

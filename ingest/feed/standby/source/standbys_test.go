@@ -23,7 +23,7 @@ func TestStandbys(t *testing.T) {
 		seen := request(a, nil)
 		require.Equal(t, []Standby{{ID: "192.0.2.1", Name: "192.0.2.1", LastSeen: seen}}, a.Standbys(), "release 0.2.0 sends no header")
 
-		want := Standby{ID: "1", Name: "zürich & co\n", BacklogSeconds: 5}
+		want := Standby{ID: "1", Name: "zürich & co\n", BacklogSeconds: 5, TakesDeltas: true}
 		request(a, want.Header())
 		want.Until = seen.Add(time.Millisecond)
 		want.LastSeen = request(b, want.Header())

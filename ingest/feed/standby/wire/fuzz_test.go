@@ -40,9 +40,6 @@ func FuzzRequest(f *testing.F) {
 			require.NoError(t, err)
 			require.Equal(t, q.Append(nil), again.Append(nil))
 		}
-		if r, err := DecodeTimeRange(b[min(len(b), 2):]); err == nil {
-			require.LessOrEqual(t, r.Mint, r.Maxt)
-		}
 	})
 }
 

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"strings"
 
 	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/ingest/feed"
@@ -69,11 +68,6 @@ type Request struct {
 
 	// Catalog has the digests of the standby's catalog, and asks for the buckets that differ.
 	Catalog *catalog.Digests
-}
-
-// RejectsCatalog reports whether an error is that of a region of release 0.2.0 that was asked for its catalog.
-func RejectsCatalog(err error) bool {
-	return strings.Contains(err.Error(), fmt.Sprintf("question of kind %d", askCatalog))
 }
 
 // Append appends the encoded request.

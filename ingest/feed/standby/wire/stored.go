@@ -128,10 +128,3 @@ func StoredIn(blocks [][]byte) *Stored {
 func AppendTimeRange(dst []byte, s feed.TimeRange) []byte {
 	return appendPartitions(appendSpan(dst, s.Span), s.Partitions)
 }
-
-// DecodeTimeRange decodes a time range.
-func DecodeTimeRange(b []byte) (feed.TimeRange, error) {
-	d := decoder{fields.Of(b, errMalformed)}
-	s := feed.TimeRange{Span: d.span(), Partitions: d.parts()}
-	return s, d.End()
-}

@@ -58,7 +58,6 @@ export interface Active {
   /** It has samples to copy from the other site. */
   unfilled?: boolean
   /** It shares nothing until its upgrade is finalized. */
-  notFinalized?: boolean
 }
 
 /** Following is how a standby or an active site sees its role and its progress. */

@@ -48,7 +48,7 @@ function ownNotifications({ promoted }: Following, active: Active, other?: Other
   if (active.silent) return disabled
   if (!active.notifies) return waitsFor(!!other?.primary && !promoted)
   if (!other || active.otherDown) return promoted ? everything : `${everything} while the primary is gone`
-  return other.silent || !other.active || active.notFinalized ? everything : first
+  return other.silent || !other.active ? everything : first
 }
 
 function respondingSite(following: Following, active: Active, other: OtherSite): SiteRow {
@@ -64,7 +64,7 @@ function respondingSite(following: Following, active: Active, other: OtherSite):
 
 function otherNotifications({ promoted }: Following, active: Active, other: OtherSite): string {
   if (other.silent) return disabled
-  if (!other.active || !other.reaches || active.silent || active.notFinalized) return everything
+  if (!other.active || !other.reaches || active.silent) return everything
   // A site always waits for a primary, so two primaries wait for each other.
   return promoted || active.notifies ? waitsFor(!!promoted && !other.primary) : first
 }
