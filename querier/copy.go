@@ -58,7 +58,7 @@ func selectorOf(part plan.Part, shards *series.ShardSet) series.Selector {
 // read returns the selected series of one node. sources is the number of sets that the caller holds at a time.
 func (r ShardReader) read(ctx context.Context, n plan.Node, sel series.Selector, sources int) (chunk.SeriesSet, error) {
 	pageBytes := r.engine.opts.CopyBytes / 2 / int64(sources)
-	set, err := chunk.Paged(sel.Shards, func(left *series.ShardSet) (page chunk.Page, err error) {
+	return chunk.Paged(sel.Shards, func(left *series.ShardSet) (page chunk.Page, err error) {
 		pager, err := r.pagerOf(n)
 		if err == nil {
 			err = pager.Page(ctx, series.Selector{Mint: sel.Mint, Maxt: sel.Maxt, Shards: left}, pageBytes, func(p chunk.Page) error {
@@ -68,16 +68,6 @@ func (r ShardReader) read(ctx context.Context, n plan.Node, sel series.Selector,
 		}
 		return page, copyError(n, err)
 	})
-	if !errors.Is(err, errors.ErrUnsupported) {
-		return set, err
-	}
-
-	// A release before 0.6.0 selects everything at once, within its limits for queries.
-	node, err := r.engine.reach(n)
-	if err == nil {
-		set, err = node.Select(ctx, sel)
-	}
-	return set, copyError(n, err)
 }
 
 func copyError(n plan.Node, err error) error {
@@ -99,14 +89,14 @@ func (r ShardReader) pagerOf(n plan.Node) (leaf.Pager, error) {
 	}
 	pager, ok := node.(leaf.Pager)
 	if !ok {
-		return nil, errors.ErrUnsupported
+		return nil, fmt.Errorf("%T serves no copies", node)
 	}
 	return pager, nil
 }
 
 // Extents returns the time ranges in which the replicas that a copy would read store some shards together, oldest first, as far as
 // they overlap a time range. A reader that follows them gets each chunk once. They are only a hint: there may be samples between
-// them. The error is an errors.ErrUnsupported if one of these replicas runs a release before 0.6.0.
+// them.
 func (r ShardReader) Extents(ctx context.Context, shards *series.ShardSet, within series.Span) ([]series.Extent, error) {
 	view := r.engine.view()
 	if view.Standalone() {

@@ -24,16 +24,7 @@ func (c Cluster) holds(ctx context.Context, by leaf.Planned, sel *series.Selecto
 		return nil
 	}
 	lack := &leaf.Lack{Mint: g.Mint, Maxt: g.Maxt, Forgot: g.Kind == placement.LostAcknowledged, Unconfirmed: g.Kind == placement.Unconfirmed}
-	if lack.Unconfirmed && !c.askerPlansUnconfirmed(ctx) { // A refusal could fail its query.
-		return nil
-	}
 	return &leaf.Failure{Kind: uint8(Internal), Elsewhere: true, Lacks: lack, Text: "the node may lack samples of that time"}
-}
-
-func (c Cluster) askerPlansUnconfirmed(ctx context.Context) bool {
-	asker := askerOf(ctx).Node
-	isLocal := asker == placement.NodeID{}
-	return isLocal || c.PlansUnconfirmed == nil || c.PlansUnconfirmed(asker)
 }
 
 func (c Cluster) holdsShards(ctx context.Context, epoch uint64, shards *series.ShardSet) error {

@@ -133,8 +133,6 @@ type Cluster struct {
 	// Placement returns the latest placement that this node knows, or nil before there is one. Other nodes are refused what this
 	// one does not hold by it. Without the function they are refused nothing.
 	Placement func() *placement.Placement
-	// PlansUnconfirmed reports whether the release of a node knows gaps of the kind placement.Unconfirmed. Default: all do.
-	PlansUnconfirmed func(placement.NodeID) bool
 	// Fit reports whether a node may be given a share of a large aggregation that others could answer. Default: none is.
 	Fit func(placement.NodeID) bool
 	// RegionLabel is set if the nodes are regions, and is the label that names them.

@@ -22,7 +22,7 @@ import (
 func (e *Engine) Server() *wire.Server {
 	return wire.NewServer(wire.ServerOptions{
 		Node: e.local, Limits: serving{e, e.served}, MergeLimits: serving{e, e.merges}, Registerer: e.opts.Registerer,
-		Pager: e.pager, Upgraded: func() bool { return e.view().Upgraded() },
+		Pager: e.pager,
 	})
 }
 

@@ -144,7 +144,7 @@ func (s *ruleStore) Select(ctx context.Context, sel series.Selector) (chunk.Seri
 	return s.Mem.Select(ctx, sel)
 }
 
-// The mark of a rule is sent only to a node that can read it.
+// The mark of a rule is sent only within a region.
 func TestRulesAreMarkedOnOtherNodes(t *testing.T) {
 	store := &ruleStore{}
 	e, err := querier.New(store, querier.Options{})
@@ -152,22 +152,21 @@ func TestRulesAreMarkedOnOtherNodes(t *testing.T) {
 	store.engine = e
 	n := &queriertest.Network{Handlers: e.Server().Handlers(), Window: 1}
 	for _, rule := range []bool{false, true} {
-		for _, upgraded := range []bool{false, true} {
+		for _, sameRegion := range []bool{false, true} {
 			remote := wire.NewRemote(func(_ context.Context, method string) (wire.ClientConn, error) { return n.Open(t.Context(), method) })
-			remote.ReadsMarks = func() bool { return upgraded }
+			remote.OtherRegion = !sameRegion
 			set, err := remote.Select(querier.AskedBy(t.Context(), querier.Asker{Rule: rule}), series.Selector{Maxt: math.MaxInt64})
 			require.NoError(t, err)
 			require.NoError(t, set.Close())
 			n.Wait()
-			require.Equal(t, rule && upgraded, store.rule)
+			require.Equal(t, rule && sameRegion, store.rule)
 			require.False(t, store.cheap)
 
-			remote.ReadsCheapMarks = remote.ReadsMarks
 			set, err = remote.Select(leaf.ForCheapRule(t.Context()), series.Selector{Maxt: math.MaxInt64})
 			require.NoError(t, err)
 			require.NoError(t, set.Close())
 			n.Wait()
-			require.Equal(t, upgraded, store.cheap)
+			require.Equal(t, sameRegion, store.cheap)
 		}
 	}
 	require.NoError(t, e.Close())

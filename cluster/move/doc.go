@@ -23,9 +23,6 @@
 // requestBytes. The time ranges leave no gap between them, so extents that change meanwhile cost only bytes. A failed
 // request is copied again, which does no harm.
 //
-// A sender that runs a release before 0.6.0 reports no extents, and needs all of a request in memory. A time range is then
-// one day at first. It is doubled if it had few samples, and halved if it had many or could not be copied.
-//
 // # No write misses the new replica
 //
 // A replica that follows epoch 41 rejects writes with older placements (see package placement about the fence). It

@@ -2,7 +2,6 @@ package move
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/barograph-db/barograph/storage/backoff"
@@ -36,7 +35,7 @@ func (m *Mover) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		changed := m.opts.Changed()
 		if all := filling(m.opts.Placement(), m.opts.Self); len(all) > 0 {
-			f := &fill{Mover: m, width: day}
+			f := &fill{Mover: m}
 			f.begin(all)
 			f.run(ctx)
 			m.report(Progress{})
@@ -63,8 +62,7 @@ func (m *Mover) report(p Progress) {
 type fill struct {
 	*Mover
 	state    *state
-	width    int64 // of the next time range, if the senders have no extents
-	failures int   // in a row
+	failures int // in a row
 	// settled is when copying may start; it is zero until enough nodes know the epoch.
 	settled        time.Time
 	bytes, samples int64
@@ -169,27 +167,10 @@ func (f *fill) copy(ctx context.Context, batch []replica) error {
 	}
 
 	extents, err := f.opts.Extents(ctx, shards, remaining)
-	if errors.Is(err, errors.ErrUnsupported) {
-		return f.copyByTime(ctx, shards)
-	}
 	if err != nil {
 		return err
 	}
 	return f.fetch(ctx, shards, f.state.nextRequest(shards, remaining, extents))
-}
-
-// copyByTime copies the next time range from senders that run a release before 0.6.0.
-func (f *fill) copyByTime(ctx context.Context, shards *series.ShardSet) error {
-	now := f.opts.Clock.Now()
-	mint, maxt, ok := nextTimeRange(f.state.Before, f.oldestWanted(), now.UnixMilli(), f.width)
-	if !ok {
-		return nil
-	}
-
-	before := f.bytes
-	err := f.fetch(ctx, shards, request{Span: series.Span{Mint: mint, Maxt: maxt}, end: series.Prefixes})
-	f.width = resize(f.width, f.bytes-before, err != nil)
-	return err
 }
 
 // fetch copies a request, and saves the progress.

@@ -56,7 +56,15 @@ func newWorld(t *testing.T, n int) *world {
 	p = p.Next(n)
 	disk := vfs.NewMem()
 	require.NoError(t, disk.MkdirAll("data", 0o755))
-	return &world{t: t, disk: disk, changed: make(chan struct{}), placement: p, known: p.Epoch, bytes: 1000}
+	return &world{t: t, disk: disk, changed: make(chan struct{}), placement: p, known: p.Epoch, bytes: 1000, extents: rawDays}
+}
+
+// rawDays returns an extent for each day up to today, which is too large to share a request with another one.
+func rawDays(_ context.Context, _ *series.ShardSet, within series.Span) (all []series.Extent, _ error) {
+	for at := floor(within.Mint, day); at <= min(within.Maxt, time.Now().UnixMilli()); at += day {
+		all = append(all, series.Extent{Span: series.Span{Mint: at, Maxt: at + day - 1}, Bytes: littleBytes})
+	}
+	return all, nil
 }
 
 func (w *world) change(f func()) {
@@ -344,7 +352,6 @@ func TestGivenUp(t *testing.T) {
 	})
 }
 
-// A failed copy is retried with a smaller piece.
 func TestTriesAgain(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1)
@@ -357,7 +364,6 @@ func TestTriesAgain(t *testing.T) {
 		w.change(func() { w.fail = nil })
 		w.wait("all replicas are complete", func() bool { return len(w.filled) == 1 })
 		stop()
-		require.LessOrEqual(t, time.Now().UnixMilli()-w.copies()[0].Mint, 10*60*1000+2*minWidth)
 	})
 }
 

@@ -38,8 +38,7 @@ type Options struct {
 	// Report is called when the progress has changed.
 	Report func(Progress)
 
-	// Extents returns the time ranges in which the senders store some shards together, oldest first. If it is nil, or
-	// returns errors.ErrUnsupported, the senders need all of a request in memory, and it is divided only by time.
+	// Extents returns the time ranges in which the senders store some shards together, oldest first.
 	Extents func(ctx context.Context, shards *series.ShardSet, within series.Span) ([]series.Extent, error)
 	// MaySavePosition reports whether the progress within a time range may be saved, which 0.5.0 can't read. nil says no.
 	MaySavePosition func() bool
@@ -92,11 +91,6 @@ type Progress struct {
 
 // EnsureDefaults replaces zero values.
 func (o *Options) EnsureDefaults() {
-	if o.Extents == nil {
-		o.Extents = func(context.Context, *series.ShardSet, series.Span) ([]series.Extent, error) {
-			return nil, errors.ErrUnsupported
-		}
-	}
 	if o.MaySavePosition == nil {
 		o.MaySavePosition = func() bool { return false }
 	}

@@ -2,9 +2,7 @@ package move
 
 import (
 	"context"
-	"errors"
 	"slices"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -19,8 +17,7 @@ import (
 // agedWorld is a world whose sender has a large merged month, a large day and two small ones. A request takes ten seconds.
 type agedWorld struct {
 	*world
-	stored     []series.Extent
-	rolledBack atomic.Bool
+	stored []series.Extent
 }
 
 func newAgedWorld(t *testing.T, finalized bool) *agedWorld {
@@ -37,9 +34,6 @@ func newAgedWorld(t *testing.T, finalized bool) *agedWorld {
 	w.rate = int64(w.bytes) / 10
 	w.maySave = func() bool { return finalized }
 	w.extents = func(_ context.Context, _ *series.ShardSet, within series.Span) ([]series.Extent, error) {
-		if w.rolledBack.Load() {
-			return nil, errors.ErrUnsupported
-		}
 		return slices.DeleteFunc(slices.Clone(w.stored), func(e series.Extent) bool { return !e.Overlaps(within) }), nil
 	}
 	return w
@@ -66,13 +60,12 @@ func (w *agedWorld) timesCopied(shards []series.Shard, span series.Span) (least,
 
 func TestMoveIsInterruptedWithinAMonth(t *testing.T) {
 	for name, c := range map[string]struct {
-		finalized, senderRollsBack bool
+		finalized bool
 		// monthCopies is how often the first series of the month are copied.
 		monthCopies int
 	}{
-		"it resumes at the series":          {finalized: true, monthCopies: 1},
-		"0.5.0 must be able to read it":     {monthCopies: 2},
-		"the sender has gone back to 0.5.0": {finalized: true, senderRollsBack: true, monthCopies: 3},
+		"it resumes at the series":      {finalized: true, monthCopies: 1},
+		"0.5.0 must be able to read it": {monthCopies: 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
@@ -86,7 +79,6 @@ func TestMoveIsInterruptedWithinAMonth(t *testing.T) {
 				require.NoError(t, err)
 				require.Equal(t, c.finalized, saved.Within != nil)
 
-				w.rolledBack.Store(c.senderRollsBack)
 				stop, _ = w.start()
 				defer stop()
 				w.wait("the move ends", func() bool { return len(w.filled) > 0 })

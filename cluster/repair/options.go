@@ -36,8 +36,6 @@ type Options struct {
 	// before which the retention has months merged. Both may be nil.
 	Extents      func(context.Context, series.Selector) ([]series.Extent, error)
 	MergedBefore func(now time.Time) int64
-	// SharesChecks reports whether all nodes can compare the replicas of a shard for each other. nil says no.
-	SharesChecks func() bool
 	// ActiveSeries returns the number of this node's active series.
 	ActiveSeries func() int
 	// Digests computes digests of this node's samples.
@@ -100,9 +98,6 @@ func (o *Options) EnsureDefaults() {
 	}
 	if o.MergedBefore == nil {
 		o.MergedBefore = func(time.Time) int64 { return math.MinInt64 }
-	}
-	if o.SharesChecks == nil {
-		o.SharesChecks = func() bool { return false }
 	}
 	if o.Quarantine == nil {
 		o.Quarantine = func(string) error { return nil }

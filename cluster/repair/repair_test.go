@@ -104,7 +104,7 @@ func (m *member) start() {
 		KeptFrom:     func(now time.Time) int64 { return now.Add(-retention).UnixMilli() },
 		ActiveSeries: func() int { return 0 },
 		Digests:      m.digests,
-		Extents:      m.extents, MergedBefore: w.mergedBefore, SharesChecks: func() bool { return w.aged },
+		Extents:      m.extents, MergedBefore: w.mergedBefore,
 		Call: func(ctx context.Context, to placement.NodeID, method string, req []byte) ([]byte, error) {
 			w.mu.Lock()
 			fail := w.nodes[to].fail

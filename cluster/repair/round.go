@@ -48,7 +48,7 @@ func (r *Repairer) step(ctx context.Context, p *placement.Placement) time.Durati
 
 	// Only shards whose replicas are not known to be equal need a comparison by this node.
 	shards := d.left[:n]
-	if hasSamples && r.opts.SharesChecks() {
+	if hasSamples {
 		var checked time.Time
 		shards, checked = r.unconfirmed(ctx, p, q, d.interval/2)
 		q.Shards = setOf(p.Bits, shards)

@@ -117,7 +117,7 @@ func (u *Use) picks(dst []pick, g gap, need Need) []pick {
 const (
 	minuteMillis = 60_000
 	dayMillis    = 24 * 60 * minuteMillis
-	// widest is assumed for histograms of an unknown width, which come from other regions and older nodes. Too wide a
+	// widest is assumed for histograms of an unknown width, which come from regions of earlier releases. Too wide a
 	// window only bridges outages, in results that are marked as estimates.
 	widest = 60 * minuteMillis
 )

@@ -33,7 +33,7 @@ type Lack struct {
 	Mint, Maxt int64 // inclusive, in milliseconds
 	// Forgot says that the node acknowledged some of them itself, and lost them.
 	Forgot bool
-	// Unconfirmed says that the gap is of the kind placement.Unconfirmed. Releases before 0.6.0 can't decode that.
+	// Unconfirmed says that the gap is of the kind placement.Unconfirmed.
 	Unconfirmed bool
 }
 

@@ -8,8 +8,7 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// Pager is a node as copies read it. Its methods use only the times and shards of a selector, and return errors.ErrUnsupported if
-// the node can only select everything at once.
+// Pager is a node as copies read it. Its methods use only the times and shards of a selector.
 type Pager interface {
 	// Page calls use with the first page of a selection, which takes at most maxBytes. The node may choose a smaller one, and
 	// waits until it has the memory. That counts against its budget until use returns, but the series stay valid.

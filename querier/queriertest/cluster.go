@@ -105,16 +105,11 @@ func (c *Cluster) reach(from int, n plan.Node) (leaf.Node, error) {
 	if c.killed[i].Load() {
 		return nil, errKilled
 	}
-	remote := wire.NewRemote(func(ctx context.Context, method string) (wire.ClientConn, error) {
+	return wire.NewRemote(func(ctx context.Context, method string) (wire.ClientConn, error) {
 		c.traffic[from].Calls.Add(1)
 		conn, err := c.networks[i].Open(ctx, method)
 		return countingConn{conn, &c.traffic[from].Bytes}, err
-	})
-	remote.ReadsMarks = func() bool { return true }
-	remote.ReadsCheapMarks = remote.ReadsMarks
-	remote.FiltersChanges = remote.ReadsMarks
-	remote.ServesCopies = func() bool { return true }
-	return remote, nil
+	}), nil
 }
 
 type countingConn struct {

@@ -189,7 +189,7 @@ func (m *member) answered(by *region) {
 // remote returns the other region, or its copy, as a node.
 func (m *member) remote(other *region, what demand) leaf.Node {
 	q, needs := m.request, m.needs(what.span)
-	return wire.NewRemote(func(ctx context.Context, method string) (wire.ClientConn, error) {
+	return wire.NewRegion(func(ctx context.Context, method string) (wire.ClientConn, error) {
 		x := other.exchange(ctx, wireRequest{method: method, label: q.label, incomplete: q.incomplete})
 		x.rule, x.needs = q.rule, needs
 		x.wasAway = other.wasAwayAlone(what.span)

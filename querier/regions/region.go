@@ -162,7 +162,7 @@ func (g *region) follow(ctx context.Context) {
 func (g *region) probe(ctx context.Context) {
 	asking, cancel := context.WithTimeout(ctx, probeTime)
 	defer cancel()
-	node := wire.NewRemote(func(ctx context.Context, method string) (wire.ClientConn, error) {
+	node := wire.NewRegion(func(ctx context.Context, method string) (wire.ClientConn, error) {
 		return g.exchange(ctx, wireRequest{method: method, label: probeLabel, incomplete: true}), nil
 	})
 	began := time.Now()

@@ -547,19 +547,11 @@ func (r *member) querier() querier.Cluster {
 			r.updateView(r.cluster.Placement())
 			return *r.view.Load(), nil
 		},
-		Placement:        r.cluster.Placement,
-		PlansUnconfirmed: func(id placement.NodeID) bool { return r.cluster.Supports(id, protocol.Release060) },
+		Placement: r.cluster.Placement,
 		Reach: func(n plan.Node) (leaf.Node, error) {
-			remote := wire.NewRemote(func(ctx context.Context, method string) (wire.ClientConn, error) {
+			return wire.NewRemote(func(ctx context.Context, method string) (wire.ClientConn, error) {
 				return r.cluster.Open(ctx, n.ID, method)
-			})
-			remote.ReadsMarks = func() bool { return r.cluster.Supports(n.ID, protocol.MarkedQueries) }
-			remote.ReadsCheapMarks = func() bool { return r.cluster.AllSupport(protocol.CheapRules) }
-			remote.FiltersChanges = func() bool { return r.cluster.AllSupport(protocol.ChangesByMetric) }
-			mayLack := func(version uint8) bool { return !r.cluster.AllSupport(version) && !r.cluster.Supports(n.ID, version) }
-			remote.LacksHistory = func() bool { return mayLack(protocol.ChangeLog) }
-			remote.ServesCopies = func() bool { return !mayLack(protocol.PagedCopies) }
-			return remote, nil
+			}), nil
 		},
 	}
 }

@@ -25,7 +25,7 @@ func (r *member) newRepairer() (err error) {
 		Clock: r.node.clock,
 		Self:  c.Self(), Placement: c.Placement, Changed: c.Changed, Alive: c.Alive, Reporters: r.reporters,
 		KeptFrom: r.db.KeptFrom, Downsampling: r.db.Folding, ActiveSeries: r.db.Active,
-		Extents: r.db.Extents, MergedBefore: r.db.MergedBefore, SharesChecks: func() bool { return c.AllSupport(protocol.SharedRepair) },
+		Extents: r.db.Extents, MergedBefore: r.db.MergedBefore,
 		Digests: func(ctx context.Context, q repair.DigestRequest) ([]series.Digest, error) {
 			return r.db.Digests(ctx, storage.DigestQuery{Shards: q.Shards, Mint: q.Mint, Maxt: q.Maxt, Slot: q.Slot})
 		},

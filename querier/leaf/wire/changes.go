@@ -28,13 +28,8 @@ func (r *Remote) Writes(ctx context.Context, since changes.Stamp) (changes.Stamp
 // historyLists is the number of items in a response to methodHistory: the added, the copied and the rewritten times.
 const historyLists = 3
 
-// History returns the node's changes by cause. An earlier release does not know the causes, so all its changes count as added.
+// History returns the node's changes by cause.
 func (r *Remote) History(ctx context.Context, since changes.Stamp) (changes.History, error) {
-	if r.LacksHistory != nil && r.LacksHistory() {
-		now, changed, err := r.Changes(ctx, since)
-		return changes.History{Now: now, Added: changed}, err
-	}
-
 	all, err := ask(ctx, r, methodHistory, &request{since: since}, atMost(maxChangesResponse), tellings{})
 	switch {
 	case err != nil:
@@ -47,7 +42,7 @@ func (r *Remote) History(ctx context.Context, since changes.Stamp) (changes.Hist
 
 func (r *Remote) changes(ctx context.Context, method string, since changes.Stamp) (changes.Stamp, []series.Span, error) {
 	req := &request{since: since}
-	if method == methodChanges && r.FiltersChanges != nil && r.FiltersChanges() {
+	if method == methodChanges && !r.OtherRegion {
 		req.metrics = changes.MetricsOf(ctx)
 	}
 	all, err := ask(ctx, r, method, req, atMost(maxChangesResponse), tellings{})

@@ -38,7 +38,7 @@
 //	                        and bytes of their chunks, µs in the queue, µs of work, and optionally the life and
 //	                        count of the node's stamp. A node of another version may leave some out, or have more
 //	            5 failure   kind u8 | flags u8: 1 ask another replica, 2 compute it yourself, 4 stale, 8 has a gap, 16 lost
-//	                                acknowledged samples in it, 32 it is only unconfirmed (since 0.6.0)
+//	                                acknowledged samples in it, 32 it is only unconfirmed
 //	                                | [uvarint epoch of the node's placement] if stale | [varint mint | varint maxt] of the gap | text
 //
 // Remote.Changes and Remote.Writes are answered without queueing, since that takes less time than a turn. Requests of
@@ -74,7 +74,7 @@
 //
 //	select    = head: [uvarint 0 | text widths] | uvarint rows | uvarint chunks | uvarint columns | (text column)... | labels...
 //	            rows: (uvarint len(row)<<1 | more | row)...     more: the next row is of the same series
-//	widths    = uvarint minutes...   of the windows of each Thinned chunk; sent only once all nodes are upgraded
+//	widths    = uvarint minutes...   of the windows of each Thinned chunk
 //	labels    = text, the canonical labels of each series; a row that continues a series has none
 //	partial   = head: uvarint series | uvarint samples | uvarint new samples | uvarint values
 //	                | uvarint bytes of chunks | flags u8: 1 dropped labels, 2 they differ | text labels

@@ -3,7 +3,6 @@ package wire
 import (
 	"context"
 	"encoding/binary"
-	"errors"
 	"math"
 	"unsafe"
 
@@ -14,14 +13,9 @@ import (
 
 var _ leaf.Pager = (*Remote)(nil)
 
-func (r *Remote) servesCopies() bool { return r.ServesCopies != nil && r.ServesCopies() }
-
 // Page receives the whole page before it calls use. So a reader that is slow, or waits for another node, holds none of this
 // node's budget.
 func (r *Remote) Page(ctx context.Context, sel series.Selector, maxBytes int64, use func(chunk.Page) error) error {
-	if !r.servesCopies() {
-		return errors.ErrUnsupported
-	}
 	a, err := r.ask(ctx, methodPage, &request{selector: sel, sets: [][]Matcher{nil}, maxBytes: maxBytes}, nil)
 	if err != nil {
 		return err
@@ -68,9 +62,6 @@ func (a *response) pageEnd() (int, error) {
 
 // Extents returns the time ranges in which the node stores the shards together.
 func (r *Remote) Extents(ctx context.Context, sel series.Selector) ([]series.Extent, error) {
-	if !r.servesCopies() {
-		return nil, errors.ErrUnsupported
-	}
 	return ask(ctx, r, methodExtents, &request{selector: sel, sets: [][]Matcher{nil}}, atMost(maxUnaccounted), extents{})
 }
 
@@ -99,7 +90,7 @@ func (s *Server) serveCopy(ctx context.Context, method string, body []byte, send
 		if err := send.sendBatch(binary.AppendUvarint(nil, uint64(page.End)), nil); err != nil {
 			return err
 		}
-		items, err = send.sendSeries(chunk.SetOf(page.Series), s.sendsWidths())
+		items, err = send.sendSeries(chunk.SetOf(page.Series))
 		return err
 	})
 	return items, err

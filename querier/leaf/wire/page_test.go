@@ -3,7 +3,6 @@ package wire
 import (
 	"context"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -31,7 +30,6 @@ func encodePage(t testing.TB, end uint64, all []chunk.Series) [][]byte {
 
 func decodePage(ctx context.Context, messages [][]byte) (page chunk.Page, err error) {
 	remote := NewRemote(func(context.Context, string) (ClientConn, error) { return &reply{tape: tape{messages}}, nil })
-	remote.ServesCopies = func() bool { return true }
 	err = remote.Page(ctx, upperHalf(), 1<<20, func(p chunk.Page) error {
 		page = p
 		return nil
@@ -62,24 +60,17 @@ func TestPageIsCompleteOrAnError(t *testing.T) {
 	}
 }
 
-func TestEarlierReleaseIsNotAskedForPages(t *testing.T) {
-	remote := &Remote{}
-	require.ErrorIs(t, remote.Page(t.Context(), upperHalf(), 1, nil), errors.ErrUnsupported)
-	_, err := remote.Extents(t.Context(), upperHalf())
-	require.ErrorIs(t, err, errors.ErrUnsupported)
-}
-
-func TestBulkIsSentOnlyToNodesThatKnowIt(t *testing.T) {
-	for _, knows := range []bool{false, true} {
+func TestBulkIsSentOnlyWithinARegion(t *testing.T) {
+	for _, sameRegion := range []bool{false, true} {
 		var sent tape
 		remote := NewRemote(func(context.Context, string) (ClientConn, error) { return &sent, nil })
-		remote.ServesCopies = func() bool { return knows }
+		remote.OtherRegion = !sameRegion
 		_, err := remote.ask(t.Context(), methodSelect, &request{selector: series.Selector{Bulk: true}, sets: [][]Matcher{nil}}, nil)
 		require.NoError(t, err)
 
 		received, err := decodeRequest(methodSelect, sent.messages[0][1:])
 		require.NoError(t, err)
-		require.Equal(t, knows, received.selector.Bulk)
+		require.Equal(t, sameRegion, received.selector.Bulk)
 	}
 }
 

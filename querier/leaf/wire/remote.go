@@ -16,16 +16,8 @@ import (
 
 // Remote is another node. Each request is a stream of its own.
 type Remote struct {
-	// ReadsMarks reports whether the node supports protocol.MarkedQueries. If it is nil, the requests of rules are sent without their mark.
-	ReadsMarks func() bool
-	// ReadsCheapMarks is the same for protocol.CheapRules.
-	ReadsCheapMarks func() bool
-	// FiltersChanges reports whether the node supports protocol.ChangesByMetric. nil says that it does not.
-	FiltersChanges func() bool
-	// LacksHistory reports whether the node may run a release before 0.5.0. nil says that it does not.
-	LacksHistory func() bool
-	// ServesCopies reports whether the node supports protocol.PagedCopies. nil says that it does not.
-	ServesCopies func() bool
+	// OtherRegion leaves out of the requests what only the nodes of this region are told: the kind of their work, and their metrics.
+	OtherRegion bool
 
 	open Open
 }
@@ -34,6 +26,9 @@ var _ leaf.Node = (*Remote)(nil)
 
 // NewRemote returns the node that open connects to.
 func NewRemote(open Open) *Remote { return &Remote{open: open} }
+
+// NewRegion returns the other region that open connects to.
+func NewRegion(open Open) *Remote { return &Remote{OtherRegion: true, open: open} }
 
 // Select returns the series that match, as soon as the first ones have arrived. The set ends with the context.
 func (r *Remote) Select(ctx context.Context, sel series.Selector) (chunk.SeriesSet, error) {
@@ -80,10 +75,6 @@ func (r *Remote) Cardinality(ctx context.Context, sel series.Selector) (*cardina
 		method = methodCount
 	}
 	found, err := ask(ctx, r, method, &request{selector: sel, sets: [][]Matcher{toSend(sel.Matchers)}}, sel.Take, counts{})
-	var refused *leaf.Failure
-	if method == methodCount && err != nil && ctx.Err() == nil && !errors.As(err, &refused) {
-		return leaf.Count(ctx, r.Select, sel) // The node may be of an older version, which lacks this method.
-	}
 	if err == nil && len(found) != 1 {
 		err = malformed("%d counts instead of one", len(found))
 	}
@@ -128,9 +119,9 @@ func (r *Remote) ask(ctx context.Context, method string, req *request, take func
 		return nil, err
 	}
 	s := sender{conn: conn}
-	req.by, req.rule = leaf.PlannedOf(ctx), leaf.IsForRule(ctx) && r.ReadsMarks != nil && r.ReadsMarks()
-	req.cheap = leaf.IsForCheapRule(ctx) && r.ReadsCheapMarks != nil && r.ReadsCheapMarks()
-	req.selector.Bulk = req.selector.Bulk && r.servesCopies()
+	req.by, req.rule = leaf.PlannedOf(ctx), leaf.IsForRule(ctx) && !r.OtherRegion
+	req.cheap = leaf.IsForCheapRule(ctx) && !r.OtherRegion
+	req.selector.Bulk = req.selector.Bulk && !r.OtherRegion
 	if err := s.send(kindRequest, appendRequest(nil, method, req)); err != nil {
 		conn.Close()
 		return nil, because(ctx, err)

@@ -26,9 +26,8 @@ type rowsEncoder struct {
 	numbers                    map[*chunk.Times]uint32
 	scratch                    []uint32
 	row, head                  []byte
-	// widths has WindowMinutes of each Thinned chunk of the batch, if withWidths says that the client can read them.
-	widths     []byte
-	withWidths bool
+	// widths has WindowMinutes of each Thinned chunk of the batch.
+	widths []byte
 }
 
 // add adds a series. It calls flush whenever a batch is full.
@@ -81,7 +80,7 @@ func (e *rowsEncoder) addRow(chunks []chunk.Chunk, more bool) error {
 	}
 	e.rows = append(binary.AppendUvarint(e.rows, length), e.row...)
 	for i := range chunks {
-		if e.withWidths && chunks[i].Enc == chunk.Thinned {
+		if chunks[i].Enc == chunk.Thinned {
 			e.widths = binary.AppendUvarint(e.widths, uint64(chunks[i].WindowMinutes))
 		}
 	}

@@ -57,8 +57,6 @@ type ServerOptions struct {
 	MergeLimits Limits
 	// Pager serves copies, which Limits do not apply to. If nil, the server has no handlers for them.
 	Pager leaf.Pager
-	// Upgraded reports whether all clients can read the widths of downsampled histograms. If it is nil, none can.
-	Upgraded func() bool
 
 	Registerer prometheus.Registerer // May be nil.
 }
@@ -112,8 +110,6 @@ type call struct {
 	*sender
 	*Admission
 	node leaf.Node
-	// widths is set if the client can read the widths of downsampled histograms.
-	widths bool
 	// sets are the matchers, compiled.
 	sets [][]*labels.Matcher
 }
@@ -238,7 +234,7 @@ func (s *Server) admitted(method string, body []byte, send *sender, admission *A
 	if err := admission.Take(sourceBytes * int64(len(req.by.Sources))); err != nil {
 		return nil, err
 	}
-	c := &call{request: req, sender: send, Admission: admission, node: s.opts.Node, widths: s.sendsWidths()}
+	c := &call{request: req, sender: send, Admission: admission, node: s.opts.Node}
 	for _, set := range req.sets {
 		ms, err := admission.Matchers(set)
 		if err != nil {
@@ -252,9 +248,6 @@ func (s *Server) admitted(method string, body []byte, send *sender, admission *A
 	req.selector.Take = admission.Take
 	return c, nil
 }
-
-// sendsWidths reports whether all nodes can read the widths of downsampled histograms.
-func (s *Server) sendsWidths() bool { return s.opts.Upgraded != nil && s.opts.Upgraded() }
 
 // endTurn is called before a response that may still fail. A request can only be requeued as long as it has sent nothing.
 func (c *call) endTurn(ctx context.Context) error {
@@ -275,12 +268,12 @@ func (c *call) selects(ctx context.Context) (items int, err error) {
 	if err := c.endTurn(ctx); err != nil {
 		return 0, err
 	}
-	return c.sendSeries(set, c.widths)
+	return c.sendSeries(set)
 }
 
 // sendSeries sends the series of a set in batches, and returns their number.
-func (s *sender) sendSeries(set chunk.SeriesSet, withWidths bool) (items int, err error) {
-	rows := rowsEncoder{withWidths: withWidths}
+func (s *sender) sendSeries(set chunk.SeriesSet) (items int, err error) {
+	var rows rowsEncoder
 	flush := func() error { return rows.send(s) }
 	for ; set.Next(); items++ {
 		if err := rows.add(set.At(), flush); err != nil {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"math"
 	"strings"
 	"testing"
@@ -235,28 +234,6 @@ func TestAnswersAreThoseOfTheNode(t *testing.T) {
 		sel.Take = func(int64) error { return full }
 		_, err = remote.Cardinality(ctx, sel)
 		require.ErrorIs(t, err, full)
-	}
-}
-
-// The other node counts the selected series. If its version can't, they are counted from the labels that it sends.
-func TestCountOfOlderNode(t *testing.T) {
-	local := leaf.New(fleet(t, 3000, 3))
-	handlers := wire.NewServer(wire.ServerOptions{Node: local, Limits: limits{1 << 40}}).Handlers()
-	older := maps.Clone(handlers)
-	older["leaf.count"] = func(context.Context, wire.Conn) error { return errors.New("no such method") }
-	sel := series.Selector{Maxt: 10_000, Limit: 10, Matchers: []*labels.Matcher{labels.MustNewMatcher(labels.MatchRegexp, "i", "1.*")}}
-	want, err := local.Cardinality(context.Background(), sel)
-	require.NoError(t, err)
-	require.EqualValues(t, 1111, want.Series)
-	for _, h := range []map[string]wire.Handler{handlers, older} {
-		n := &queriertest.Network{Handlers: h, Window: 4}
-		got, err := wire.NewRemote(n.Open).Cardinality(context.Background(), sel)
-		require.NoError(t, err)
-		require.Equal(t, want.Series, got.Series)
-		require.Equal(t, want.Metrics, got.Metrics)
-		require.Equal(t, want.Labels, got.Labels)
-		require.Equal(t, want.ByValues(10), got.ByValues(10))
-		n.Wait()
 	}
 }
 
