@@ -2,10 +2,8 @@ package cluster
 
 import (
 	"encoding/binary"
-	"maps"
 
 	"github.com/barograph-db/barograph/cluster/placement"
-	"github.com/barograph-db/barograph/cluster/protocol"
 )
 
 const (
@@ -30,13 +28,8 @@ func (c *Cluster) PublishCleaned(number uint64) error {
 	return c.pool.Publish(cleanedKey, binary.AppendUvarint(nil, number))
 }
 
-// Cleaned returns what nodes have passed to PublishCleaned. It leaves out nodes that were rolled back to an earlier release, whose
-// entries stay in gossip but no longer advance.
-func (c *Cluster) Cleaned() map[placement.NodeID]uint64 {
-	cleaned := c.numbers(cleanedKey)
-	maps.DeleteFunc(cleaned, func(id placement.NodeID, _ uint64) bool { return !c.Supports(id, protocol.Release060) })
-	return cleaned
-}
+// Cleaned returns what nodes have passed to PublishCleaned.
+func (c *Cluster) Cleaned() map[placement.NodeID]uint64 { return c.numbers(cleanedKey) }
 
 // numbers returns the number that each node has published under a key.
 func (c *Cluster) numbers(key string) map[placement.NodeID]uint64 {

@@ -9,7 +9,6 @@ import (
 	"github.com/barograph-db/barograph/cluster/gossip"
 	"github.com/barograph-db/barograph/cluster/links"
 	"github.com/barograph-db/barograph/cluster/placement"
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -17,7 +16,6 @@ import (
 func (c *Cluster) newLinkMonitor() (*links.Monitor, error) {
 	return links.NewMonitor(links.Options{
 		Peers: c, Suspects: c.suspects, IsDelayed: c.pool.IsDelayed,
-		Reports: func(id placement.NodeID) bool { return c.Supports(id, protocol.LinkProbes) },
 		Probe: func(ctx context.Context, id placement.NodeID) (rpc.Fault, error) {
 			peer, _ := c.peer(id) // It is alive.
 			return c.rpc.Probe(ctx, peer)
@@ -32,7 +30,7 @@ func (c *Cluster) suspects() []placement.NodeID {
 		return ids
 	}
 	for _, m := range c.pool.Members() {
-		if m.State == gossip.Alive && m.Protocol >= protocol.LinkProbes && len(ids) < maxTried {
+		if m.State == gossip.Alive && len(ids) < maxTried {
 			ids = append(ids, m.ID)
 		}
 	}

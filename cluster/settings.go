@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/placement"
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cluster/vote"
 )
 
@@ -20,7 +19,7 @@ const (
 
 // openSettings publishes the factor and the hold time as they were given, before the node joins.
 func (c *Cluster) openSettings(givenHold time.Duration) error {
-	c.settings = vote.NewBoard(c, func(id placement.NodeID) bool { return c.Supports(id, protocol.SettingVotes) })
+	c.settings = vote.NewBoard(c)
 	return c.settings.Publish(map[string]uint64{FactorSetting: uint64(c.opts.Factor), HoldSetting: uint64(givenHold)})
 }
 
@@ -66,7 +65,7 @@ func decideHold(inForce uint64, ballots vote.Ballots) (next, applied uint64) {
 	return next, next
 }
 
-// firstFactor returns the replication factor of a new cluster. A node of an earlier release corrects it when it leads.
+// firstFactor returns the replication factor of a new cluster.
 func (c *Cluster) firstFactor(nodes []placement.Node) int {
 	return int(c.settings.TallyOf(nodes).Ballots(FactorSetting).Known().Winner(defaultFactor))
 }

@@ -49,7 +49,6 @@ const (
 	NotElected
 	TooManyNewSeriesForLong
 	ClockInDoubt
-	DeltaTemporality
 	BadMetric
 	BadPushPath
 	BadPush
@@ -127,8 +126,7 @@ var reasons = [numReasons]struct {
 
 	TooManyNewSeriesForLong: {"too-many-new-series-for-long", Permanent, http.StatusBadRequest, "the limit of new series per second has been exceeded for more than a minute; only known series are accepted"},
 
-	DeltaTemporality: {"delta-temporality", Permanent, http.StatusBadRequest, "the metric has delta temporality, which is supported only when all nodes of the cluster are upgraded"},
-	BadMetric:        {"bad-metric", Permanent, http.StatusBadRequest, "the OpenTelemetry metric can't be converted to series"},
+	BadMetric: {"bad-metric", Permanent, http.StatusBadRequest, "the OpenTelemetry metric can't be converted to series"},
 
 	BadPushPath:       {"bad-push-path", Permanent, http.StatusBadRequest, "the URL names no group of pushed series"},
 	BadPush:           {"bad-push", Permanent, http.StatusBadRequest, "the pushed metrics can't be parsed, or are inconsistent"},

@@ -58,7 +58,6 @@ var refusals = map[ingest.Reason]struct {
 	ingest.HistogramTooLarge:  {400, "the histogram"},
 	ingest.BadExemplar:        {400, "the exemplar"},
 	ingest.ExemplarTooLong:    {400, "the exemplar"},
-	ingest.DeltaTemporality:   {400, "the metric"},
 	ingest.BadMetric:          {400, "the metric"},
 	ingest.BadPushPath:        {400, "the request"},
 	ingest.BadPush:            {400, "the request"},

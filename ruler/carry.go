@@ -23,9 +23,6 @@ func (r *Ruler) Carry(ctx context.Context, groups []*ledger.Group) error {
 			if err == nil {
 				break
 			}
-			if needsUpgrade(err) && failures == 1 {
-				r.opts.Logger.Warn("Waiting to carry over a rule group; this node evaluates no rules until then", "group", g.Key.String(), "err", err)
-			}
 			if !backoff.Sleep(ctx, retryBackoff.Delay(failures)) {
 				return ctx.Err()
 			}

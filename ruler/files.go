@@ -50,38 +50,23 @@ func (r *Ruler) proposeFiles(ctx context.Context) {
 // filesProposer is the state of proposeFiles.
 type filesProposer struct {
 	*Ruler
-	failures     int       // of proposals, in a row
-	warnedGlobal bool      // The wait of global rules has been logged.
-	warnedHeld   *settings // the last ones that were logged as held back
+	failures   int       // of proposals, in a row
+	warnedHeld *settings // the last ones that were logged as held back
 }
 
 // step proposes the files if that is due. It returns the time until the next step, or 0 if only a reload calls for one.
 func (p *filesProposer) step(ctx context.Context) (wait time.Duration) {
 	view, _ := p.opts.Ledger.View()
-	loaded, proposed := p.settings.Load(), view.Digests[p.opts.Self]
-
-	// Global files wait until all nodes know global groups.
-	s, localOnly := loaded, false
-	if proposed != s.digest && !p.knowsGlobal() {
-		s, localOnly = s.withoutGlobal()
-	}
-	if localOnly {
-		wait = heldInterval
-	}
-	if localOnly && !p.warnedGlobal && p.isTold(view, p.opts.Clock.Now().UnixMilli()) {
-		p.warnedGlobal = true
-		p.opts.Logger.Warn("Global rules are not evaluated until all nodes of the cluster are upgraded")
-	}
-
+	s, proposed := p.settings.Load(), view.Digests[p.opts.Self]
 	if proposed == s.digest && !p.restoresFiles(view, s) {
 		if !p.hasCaughtUp(view) { // A later proposal may still turn up.
 			return heldInterval
 		}
-		return wait
+		return 0
 	}
-	if ok, lacking := p.mayApply(view, loaded); !ok {
-		if len(lacking) > 0 && p.warnedHeld != loaded {
-			p.warnedHeld = loaded
+	if ok, lacking := p.mayApply(view, s); !ok {
+		if len(lacking) > 0 && p.warnedHeld != s {
+			p.warnedHeld = s
 			p.opts.Logger.Warn("The rule files of this node would remove groups; they are held back until most nodes have them",
 				"groups", len(lacking), "first", lacking[0])
 		}
@@ -89,16 +74,15 @@ func (p *filesProposer) step(ctx context.Context) (wait time.Duration) {
 	}
 
 	c := filesCommand(p.opts.Self, s)
-	c.Files.LocalOnly = localOnly
-	c.Files.Keep = p.knowsOutages()
+	c.Files.Keep = true
 	_, err := p.change(ctx, c)
 	_, refused := errors.AsType[*ledger.RefusedError](err)
 	switch {
 	case err == nil:
 		p.failures = 0
 		p.opts.Logger.Info("Applied changed rule files", "files", len(s.Files))
-		return wait
-	case refused && (!localOnly || !p.knowsGlobal()):
+		return 0
+	case refused:
 		p.opts.Logger.Error("Changed rule files were rejected; the previous rules stay in force. Retrying in a minute", "err", err)
 		return refusedFor
 	}

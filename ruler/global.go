@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
@@ -134,17 +133,4 @@ func (e *evaluation) continueLater(report *ledger.Report) {
 // continuesOf returns the time at which another cluster had the alerts that a rule continues, or 0.
 func (e *evaluation) continuesOf(rule rules.ID) int64 {
 	return max(e.continues, e.before.continues[rule])
-}
-
-// knowsGlobal reports whether global groups may be stored. An older node would evaluate them as local ones.
-func (r *Ruler) knowsGlobal() bool { return r.opts.Ledger.Writes() >= ledger.OwnersVersion }
-
-// withoutGlobal returns the settings without global rule files, and whether there were any.
-func (s *settings) withoutGlobal() (*settings, bool) {
-	local := s.Settings
-	local.Files = slices.DeleteFunc(slices.Clone(s.Files), func(f rules.Source) bool { return f.Mode.IsGlobal() })
-	if len(local.Files) == len(s.Files) {
-		return s, false
-	}
-	return &settings{Settings: local, digest: digest(local.Files)}, true
 }

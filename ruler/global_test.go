@@ -386,36 +386,6 @@ func TestModesInTheRuleAPI(t *testing.T) {
 	})
 }
 
-// No global group reaches the ledger while a node would take it for a local one. Local files are not held back.
-func TestGlobalGroupsWaitForTheUpgrade(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		w := newWorld(t, 1)
-		var upgraded atomic.Bool
-		w.nodes[0].ledger.ReadByAll(func() int {
-			if upgraded.Load() {
-				return ledger.OwnersVersion
-			}
-			return ledger.OutagesVersion
-		})
-		w.add(rules.Global, groupOf("g", "10s", "{record: a, expr: remote}"))
-		w.add(rules.Local, groupOf("l", "10s", "{record: b, expr: up}"))
-		w.startAll()
-		time.Sleep(time.Minute)
-		response := w.request(http.MethodPost, "/ns?global=true", uploaded)
-		require.Equal(t, http.StatusServiceUnavailable, response.Code)
-		require.Contains(t, response.Body.String(), "cannot be global until all nodes")
-		require.Empty(t, w.request(http.MethodGet, "", "").Header().Get(ruler.GlobalHeader))
-		view, _ := w.nodes[0].ledger.View()
-		require.Equal(t, ledger.OutagesVersion, view.Version)
-		require.Len(t, view.Groups, 1)
-
-		upgraded.Store(true)
-		time.Sleep(time.Minute)
-		require.True(t, w.there("a"))
-		require.NotEmpty(t, w.request(http.MethodGet, "", "").Header().Get(ruler.GlobalHeader))
-	})
-}
-
 // A region without rules is stopped for two minutes. All its nodes know that it lacks samples until its sender has caught up.
 func TestAwaitsSamplesWithoutRules(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {

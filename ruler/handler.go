@@ -89,8 +89,7 @@ func (r *Ruler) takeGroup(ctx context.Context, owner string, req *http.Request) 
 const (
 	// globalParameter and partialParameter set the mode of an uploaded group. Lists of groups have fields of the same names.
 	globalParameter, partialParameter = "global", "partial_response"
-	// GlobalHeader is set in the lists of groups once the cluster supports global groups. Older nodes ignore the parameter, and
-	// would store the group as a local one.
+	// GlobalHeader is set in the lists of groups. Without it, the command of release 0.8.0 loads no global groups.
 	GlobalHeader = "X-Barograph-Global-Rules"
 )
 
@@ -179,9 +178,7 @@ func (r *Ruler) serveGroups(w http.ResponseWriter, req *http.Request) {
 		refuse(w, req, err)
 		return
 	}
-	if r.knowsGlobal() {
-		w.Header().Set(GlobalHeader, "true")
-	}
+	w.Header().Set(GlobalHeader, "true")
 	view, _ := r.opts.Ledger.View()
 	groups, namespace, name := view.Groups, req.PathValue("namespace"), req.PathValue("group")
 	owners := scope.UserOf(req.Context()).Owners()

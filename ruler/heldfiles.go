@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/barograph-db/barograph/ruler/assign"
 	"github.com/barograph-db/barograph/ruler/ledger"
@@ -48,9 +47,6 @@ func (r *Ruler) knowsLeader() bool {
 
 // hasCaughtUp reports whether the ledger has all that was committed before this node started.
 func (r *Ruler) hasCaughtUp(view *ledger.View) bool {
-	if !r.knowsOutages() { // There are no heartbeats to go by.
-		return r.knowsLeader() && time.Since(r.created) > caughtUp
-	}
 	return r.isTold(view, r.opts.Clock.Now().UnixMilli())
 }
 

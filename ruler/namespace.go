@@ -8,7 +8,6 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/ruler/ledger"
 	"github.com/barograph-db/barograph/ruler/rules"
 )
@@ -40,10 +39,7 @@ func (r *Ruler) checkSlashes(key rules.Key) error {
 	}
 
 	hasSlash := strings.Contains(key.Namespace, "/")
-	switch {
-	case hasSlash && r.opts.SlashesSupported != nil && !r.opts.SlashesSupported():
-		return &InvalidError{errors.New("a namespace may contain slashes " + protocol.Finalize)}
-	case hasSlash && r.isRuleFile(view, key.Namespace):
+	if hasSlash && r.isRuleFile(view, key.Namespace) {
 		return &InvalidError{errors.New("the namespace is the path of a rule file; choose another one")}
 	}
 

@@ -1,7 +1,6 @@
 package ruler_test
 
 import (
-	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -16,10 +15,8 @@ import (
 func TestNamespacesWithSlashes(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		const alloy, group = "alloy/shop/api/0b1c2d3e", "{name: g, rules: [{record: a, expr: b}]}"
-		var finalized atomic.Bool
 		f := newFleet(t, 1)
 		f.edit = func(o *ruler.Options) {
-			o.SlashesSupported = finalized.Load
 			o.User = func(owner string) (*scope.User, bool) { return &scope.User{Name: owner}, true }
 		}
 		f.start(0)
@@ -27,8 +24,6 @@ func TestNamespacesWithSlashes(t *testing.T) {
 		r := f.nodes[0]
 		set := func(owner, namespace string) error { return r.SetGroup(t.Context(), owner, namespace, []byte(group)) }
 
-		require.ErrorContains(t, set("", alloy), "once the upgrade is finalized")
-		finalized.Store(true)
 		require.NoError(t, set("", alloy))
 		require.NoError(t, set("", alloy), "a group does not collide with itself")
 		require.NoError(t, set("team", "a"))

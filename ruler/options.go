@@ -82,8 +82,6 @@ type Options struct {
 	// Notify queues alerts for the Alertmanagers. It must not block.
 	Notify func([]Notice)
 
-	// SlashesSupported reports whether the namespaces of the rule API may have slashes. By default they may.
-	SlashesSupported func() bool
 	// Rollout is nil on a single node, whose files always take effect.
 	Rollout Rollout
 

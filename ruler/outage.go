@@ -50,9 +50,6 @@ const (
 	unbridged = lookback - continued
 )
 
-// knowsOutages reports whether outages are recorded in the ledger, which is so once all nodes can read them.
-func (r *Ruler) knowsOutages() bool { return r.opts.Ledger.Writes() >= ledger.OutagesVersion }
-
 // watchArrivals records outages and heartbeats in the ledger while this node leads, until ctx ends.
 func (r *Ruler) watchArrivals(ctx context.Context) {
 	tick := time.NewTicker(time.Second)
@@ -63,7 +60,7 @@ func (r *Ruler) watchArrivals(ctx context.Context) {
 		r.opts.Log.Since(now.UnixMilli()) // This tells the log that the process runs.
 		view, _ := r.opts.Ledger.View()
 		switch {
-		case !r.leads() || !r.knowsOutages():
+		case !r.leads():
 			asked, whole = time.Time{}, time.Time{}
 		case now.Sub(asked) >= asks || !r.goesOn(view, now.UnixMilli()):
 			if whole.IsZero() {
@@ -214,7 +211,7 @@ func nothingComes(now int64, quiet bool, a arrival.Report) bool {
 // goesOn reports whether groups may be evaluated: according to the leader nodes have ingested samples since this node
 // started, and the buffered samples of an outage have arrived.
 func (r *Ruler) goesOn(v *ledger.View, now int64) bool {
-	return !r.knowsOutages() || v.Waiting() == nil && r.isCurrent(v, now)
+	return v.Waiting() == nil && r.isCurrent(v, now)
 }
 
 // isCurrent reports whether the ledger has all outages up to now.
@@ -238,9 +235,6 @@ func (u *runner) mayRun(v *ledger.View, now time.Time) bool {
 // returns true until its ledger is up to date.
 func (r *Ruler) AwaitsSamples(at int64) bool {
 	now := r.opts.Clock.Now().UnixMilli()
-	if !r.knowsOutages() { // Right after its start, a node may not know the versions of the others yet.
-		return now-r.opts.Log.Since(now) < outage.Milliseconds()
-	}
 	view, _ := r.opts.Ledger.View()
 	if !r.isCurrent(view, now) {
 		return true
@@ -347,12 +341,11 @@ func (r *Ruler) outages() (past []ledger.Outage) {
 	return past
 }
 
-// coverage returns the coverage of an evaluation. hold is used if the ledger does not record outages.
-func (u *runner) coverage(at int64, hold bool) ruleCoverage {
+// coverage returns the coverage of an evaluation.
+func (u *runner) coverage(at int64) ruleCoverage {
 	view, _ := u.opts.Ledger.View()
 	outages := u.outages()
 	s := coverageAt(outages, at-u.group.QueryOffset.Milliseconds(), u.opts.Grace, view.Alive.Quiet)
-	s.hold = s.hold || hold
 	s.holdBefore = max(s.holdBefore, u.unwritable.holdBefore(at, u.opts.Grace))
 	if u.opts.OtherSite != nil {
 		u.leaveToOtherSite(&s, outages)
@@ -396,7 +389,7 @@ func (u *runner) firstCovered(at int64, kinds ...rules.Kind) int64 {
 	}
 	first, end := at, outages[len(outages)-1].End
 	for at <= end {
-		s := u.coverage(at, false)
+		s := u.coverage(at)
 		if slices.ContainsFunc(u.group.Rules, func(r rules.Rule) bool { return slices.Contains(kinds, r.Kind) && s.has(&r) }) {
 			break
 		}

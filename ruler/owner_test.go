@@ -306,18 +306,3 @@ func TestRuleAPIWithOwners(t *testing.T) {
 		require.Equal(t, "the change is not confirmed, but may still take effect\n", w.Body.String())
 	})
 }
-
-// No command with an owner is proposed while a node could not read it.
-func TestOwnersWaitForTheUpgrade(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		f := newFleet(t, 1)
-		f.nodes[0].ledger.ReadByAll(func() int { return ledger.OutagesVersion })
-		f.startAll()
-		owned := alertGroup("A")
-		owned.Owner = "a"
-		require.ErrorContains(t, f.nodes[0].MirrorGroups(t.Context(), []ledger.Source{owned, alertGroup("B")}, true), "until all nodes")
-		view, _ := f.nodes[0].ledger.View()
-		require.Len(t, view.Groups, 1)
-		require.Less(t, view.Version, ledger.OwnersVersion)
-	})
-}

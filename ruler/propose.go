@@ -115,29 +115,11 @@ func (r *Ruler) proposeBatch(ctx context.Context, batch []proposal) {
 	}
 }
 
-// oldNodesError names what rule groups cannot do while some nodes would not understand it.
-type oldNodesError string
-
-func (e oldNodesError) Error() string {
-	return "rule groups cannot " + string(e) + " until all nodes of the cluster are upgraded"
-}
-
-func needsUpgrade(err error) bool {
-	_, ok := errors.AsType[oldNodesError](err)
-	return ok
-}
-
 // change applies a command on all nodes.
 func (r *Ruler) change(ctx context.Context, c *ledger.Command) (*ledger.Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, proposalTimeout)
 	defer cancel()
 	command := c.Encode()
-	if c.Version == ledger.OwnersVersion && r.opts.Ledger.Writes() < c.Version {
-		if c.HasGlobal() {
-			return nil, &Passing{Err: oldNodesError("be global")}
-		}
-		return nil, &Passing{Err: oldNodesError("have owners")}
-	}
 	if len(command) > MaxCommand {
 		return nil, &ledger.RefusedError{Text: fmt.Sprintf("the change takes %d bytes; the limit is %d", len(command), MaxCommand)}
 	}

@@ -53,7 +53,7 @@ func (r *Ruler) endSeries(ctx context.Context) {
 		case <-tick.C:
 		}
 		view, _ := r.opts.Ledger.View()
-		begins := view.Version < min(r.opts.Ledger.Writes(), ledger.OutagesVersion) // All nodes have just been upgraded: former groups are kept from now on.
+		begins := view.Version < ledger.OutagesVersion // The ledger is new, or from release 0.1.0: former groups are kept from now on.
 		if len(view.Removed) == 0 && !begins || !r.leads() {
 			clear(endings)
 			continue

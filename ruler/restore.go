@@ -75,7 +75,7 @@ func (r *Ruler) MirrorGroups(ctx context.Context, all []ledger.Source, prune boo
 		}
 		if err != nil {
 			rejected = fmt.Errorf("store rule group %.200q: %w", key, err)
-			if _, ok := errors.AsType[*InvalidError](err); !ok && !needsUpgrade(err) {
+			if _, ok := errors.AsType[*InvalidError](err); !ok {
 				break
 			}
 		}

@@ -35,7 +35,6 @@ type runner struct {
 	memory  memory
 	account *seriesAccount // of memory.series
 	told    time.Time      // when resend last repeated the alerts
-	hold    time.Time      // alerts that are not found are kept until then
 	// slow is the total duration of the latest evaluations in a row that each took longer than the interval.
 	slow time.Duration
 	// cheap is set if the last evaluation was; see turns.go.
@@ -80,7 +79,7 @@ func (r *Ruler) newRunner(g *ledger.Group, p *parsed, before *runner) *runner {
 	}
 	u.cheap = g.At != 0 && wasCheap(g.Mode, min(g.Cost, g.Seconds), g.Seconds)
 	if before != nil {
-		u.hold, u.forced, u.relabelled = before.hold, before.forced, before.relabelled
+		u.forced, u.relabelled = before.forced, before.relabelled
 		u.account, u.madeUp, u.lacked = before.account, before.madeUp, before.lacked
 		u.unwritable, u.seamClosed = before.unwritable, before.seamClosed
 		u.account.keep(u.group.Rules, u.memory.series) // Removed rules make room for new ones.
@@ -89,9 +88,6 @@ func (r *Ruler) newRunner(g *ledger.Group, p *parsed, before *runner) *runner {
 		u.since, u.deferred, u.memory.alerts = max(u.since, t.At), 0, map[rules.ID][]*alert.Alert{}
 	}
 	u.fresh = before == nil || before.fresh || before.lease != g.Lease
-	if now := r.opts.Clock.Now(); !r.knowsOutages() && g.At != 0 && now.Sub(time.UnixMilli(p.group.Next(g.At))) > outage {
-		u.hold = now.Add(r.opts.Grace)
-	}
 	return u
 }
 
@@ -280,7 +276,7 @@ func (u *runner) continues() int64 {
 func (u *runner) evaluation(at int64) *evaluation {
 	return &evaluation{
 		Ruler: u.Ruler, group: u.group, counts: u.metrics.group(u.group.Key), expand: u.expand, at: at, since: u.since, before: u.memory,
-		coverage: u.coverage(at, u.opts.Clock.Now().Before(u.hold)), continues: u.continues(), needs: u.semaphores(u.group, u.cheap), account: u.account,
+		coverage: u.coverage(at), continues: u.continues(), needs: u.semaphores(u.group, u.cheap), account: u.account,
 		out: ledger.Evaluated{Owner: u.group.Owner, Namespace: u.group.Key.Namespace, Name: u.group.Key.Name, Lease: u.lease, Edit: u.edit},
 	}
 }

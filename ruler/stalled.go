@@ -9,7 +9,7 @@ import (
 // Stalled reports whether the cluster has stopped evaluating rules, as far as this node knows.
 func (r *Ruler) Stalled() bool {
 	// The ledger of a node that has just started still ends before the outage.
-	if !r.knowsOutages() || time.Since(r.created) < silent {
+	if time.Since(r.created) < silent {
 		return false
 	}
 	view, _ := r.opts.Ledger.View()

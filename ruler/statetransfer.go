@@ -128,7 +128,7 @@ type ruleTransfer struct {
 
 // planStateTransfer returns the heritage of a group, nil if there is none.
 func (r *Ruler) planStateTransfer(g *ledger.Group, p *parsed, places func() map[identity][]place) *stateTransfer {
-	if p.err != nil || r.opts.Ledger.Writes() < ledger.OutagesVersion {
+	if p.err != nil {
 		return nil
 	}
 	h, known := &stateTransfer{group: g, read: p.group}, reported(g)
@@ -212,7 +212,7 @@ func transferred(g *ledger.Group, c *ledger.StateTransfer) bool {
 // transferState commits the heritage, and returns once this node has applied it, or ctx has ended.
 func (r *Ruler) transferState(ctx context.Context, h *stateTransfer) {
 	view, changed := r.opts.Ledger.View()
-	for r.knowsOutages() && !r.isTold(view, r.opts.Clock.Now().UnixMilli()) { // An outage may just have ended.
+	for !r.isTold(view, r.opts.Clock.Now().UnixMilli()) { // An outage may just have ended.
 		select {
 		case <-changed:
 		case <-ctx.Done():

@@ -26,8 +26,6 @@ const (
 // Replay lets a Deleter carry out deletions that are no longer in the list, from the histories of other nodes.
 type Replay struct {
 	Peers peers.Peers
-	// Supports reports whether the release of a node keeps a history.
-	Supports func(placement.NodeID) bool
 	// Empty is set if this node has started without samples.
 	Empty bool
 	// Dir is the data directory, in FS.
@@ -130,10 +128,6 @@ func (d *Deleter) fetchHistory(ctx context.Context, done, forgotten uint64) ([]D
 }
 
 func (d *Deleter) askHistory(ctx context.Context, id placement.NodeID, after uint64) (list []Deletion, err error) {
-	if !d.opts.Replay.Supports(id) {
-		return nil, nil
-	}
-
 	ctx, cancel := context.WithTimeout(ctx, historyTimeout)
 	defer cancel()
 	response, err := d.opts.Replay.Peers.Call(ctx, id, historyMethod, durable.Encode(historyRequest{After: after}))

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/storage/backoff"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -48,7 +47,7 @@ func (t *Tracker) LossesAfter(epoch uint64) (latest uint64, shards *series.Shard
 		}
 		heard = s.hasHeardPeers()
 	})
-	return latest, shards, heard || !t.opts.Peers.AllSupport(protocol.Release050) // Earlier releases announce nothing.
+	return latest, shards, heard || t.opts.Peers.Placement() == nil
 }
 
 // merged returns the record with what the other nodes have published.

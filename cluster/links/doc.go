@@ -15,7 +15,7 @@
 // and then the next, until no link is left. If too few nodes would remain, none yields. Of the two ends of a single link, only one
 // does. That takes a little longer, since it may be the first report about a node that nobody reaches.
 //
-// Each node decides for itself, from gossip, so no RPC to it is needed. A node of an earlier release reports nothing, and never yields.
+// Each node decides for itself, from gossip, so no RPC to it is needed.
 //
 // docs/formats/gossip.md has the encoding of a report. All methods but Run may be called concurrently.
 package links

@@ -38,8 +38,6 @@ type Options struct {
 	Probe    func(context.Context, placement.NodeID) (rpc.Fault, error)
 	// IsDelayed reports whether this node or its peers have recently been too busy to answer in time.
 	IsDelayed func() bool
-	// Reports says whether the release of a node publishes reports. What a node published before a rollback remains in gossip.
-	Reports func(placement.NodeID) bool
 }
 
 // Monitor probes links, and knows the reports of all nodes.
@@ -63,8 +61,6 @@ type Monitor struct {
 type view struct {
 	links []Link
 	ranks map[placement.NodeID]rank
-	// isPartial is set if a living node runs a release that reports nothing.
-	isPartial bool
 	// failingSince is from when this node has been an end of a link that fails, or zero.
 	failingSince time.Time
 }
@@ -129,13 +125,12 @@ func (m *Monitor) exchange() *view {
 	own := report{links: m.ownLinks()}
 	v := &view{links: slices.Clone(own.links), ranks: map[placement.NodeID]rank{}}
 	for _, e := range cluster.Published(gossipKey) {
-		if e.Node != self && m.opts.Reports(e.Node) {
+		if e.Node != self {
 			r := decodeReport(e.Node, e.Value)
 			v.links, v.ranks[e.Node] = append(v.links, r.links...), r.rank
 		}
 	}
 	v.links = slices.DeleteFunc(v.links, func(l Link) bool { return isAway(l.From) || isAway(l.To) })
-	v.isPartial = len(v.links) > 0 && slices.ContainsFunc(p.Nodes, func(n placement.Node) bool { return !isAway(n.ID) && !m.opts.Reports(n.ID) })
 
 	if slices.ContainsFunc(v.links, func(l Link) bool { return l.Has(self) }) {
 		own.rank = m.ownRank()
@@ -188,7 +183,7 @@ func (m *Monitor) withWitnesses(suspects []placement.NodeID) []placement.NodeID 
 	}
 
 	others := slices.DeleteFunc(slices.Clone(p.Peers(cluster.Self())), func(id placement.NodeID) bool {
-		return !cluster.Alive(id) || !m.opts.Reports(id) || slices.Contains(suspects, id)
+		return !cluster.Alive(id) || slices.Contains(suspects, id)
 	})
 	return append(suspects, others[:min(len(others), witnesses)]...)
 }
@@ -268,8 +263,7 @@ func (m *Monitor) LastError(id placement.NodeID) error {
 func (m *Monitor) Yielding(canSpare Sparing) (yields, isFailing bool) {
 	v, self := m.view.Load(), m.opts.Peers.Self()
 	isFailing = !v.failingSince.IsZero()
-	// Without all reports, the closed port of another node looks like a single link.
-	isConfirmed := len(neighbours(v.links)[self]) > 1 || !v.isPartial && time.Since(v.failingSince) >= confirmTime
+	isConfirmed := len(neighbours(v.links)[self]) > 1 || time.Since(v.failingSince) >= confirmTime
 
 	mayYield := m.yields.Load() || isFailing && isConfirmed
 	yields = mayYield && slices.Contains(whoYields(v.links, v.ranks, canSpare), self)

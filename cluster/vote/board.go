@@ -20,8 +20,7 @@ const (
 
 // Board exchanges the values of settings between the nodes.
 type Board struct {
-	peers     peers.Peers
-	publishes func(placement.NodeID) bool
+	peers peers.Peers
 
 	mu struct {
 		sync.Mutex
@@ -31,9 +30,9 @@ type Board struct {
 	}
 }
 
-// NewBoard returns an empty Board. publishes reports whether a living node's release has one, since an entry may outlast a rollback.
-func NewBoard(p peers.Peers, publishes func(placement.NodeID) bool) *Board {
-	b := &Board{peers: p, publishes: publishes}
+// NewBoard returns an empty Board.
+func NewBoard(p peers.Peers) *Board {
+	b := &Board{peers: p}
 	b.mu.own = map[string]uint64{}
 	return b
 }
@@ -92,7 +91,7 @@ func (b *Board) TallyOf(nodes []placement.Node) Tally {
 
 		entry, isPublished := published[n.ID]
 		switch {
-		case isPublished && b.publishes(n.ID):
+		case isPublished:
 			t.entries[n.ID] = entry
 		case !alive:
 			t.entries[n.ID] = b.mu.last[n.ID]

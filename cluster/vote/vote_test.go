@@ -100,8 +100,8 @@ func (f *fakePeers) Published(string) (all []gossip.Entry) {
 }
 
 func TestBoard(t *testing.T) {
-	cluster, rolledBack := &fakePeers{entries: map[placement.NodeID][]byte{}}, false
-	board := NewBoard(cluster, func(id placement.NodeID) bool { return id == first || !rolledBack })
+	cluster := &fakePeers{entries: map[placement.NodeID][]byte{}}
+	board := NewBoard(cluster)
 	ofSecond := func(name string) Ballot { return board.Tally().Ballots(name)[1] }
 
 	require.NoError(t, board.Publish(map[string]uint64{"a": 7}))
@@ -119,9 +119,4 @@ func TestBoard(t *testing.T) {
 	delete(cluster.entries, second)
 	cluster.secondDown = true
 	require.Equal(t, Ballot{ID: second, Name: "b", Known: true, Value: 7}, ofSecond("a"), "a node that has stopped keeps its vote")
-
-	cluster.entries[second] = withIncompleteRecord
-	cluster.secondDown = false
-	rolledBack = true
-	require.False(t, ofSecond("a").Known)
 }

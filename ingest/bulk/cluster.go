@@ -11,7 +11,6 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/ingest/quorum"
 	"github.com/barograph-db/barograph/storage/bundle"
@@ -65,9 +64,6 @@ func NewCluster(opts ClusterOptions) *Cluster {
 	c.peers.Handle(rpc.Method{Name: lossMethod}, rpc.Unary(c.serveLoss))
 	return c
 }
-
-// Supported reports whether all nodes can take part in an import.
-func (c *Cluster) Supported() bool { return c.peers.AllSupport(protocol.ChunkImports) }
 
 // Import stores series from a trusted source, with the guarantees of a request to the endpoint. They must be sorted by
 // series.Compare, and should have no more than a few bundles' worth of data. All nodes must support it.

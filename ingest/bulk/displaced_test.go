@@ -5,7 +5,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/ingest/limit"
 )
 
@@ -20,15 +19,11 @@ func TestDisplacedSamplesOfReplicasCountOnce(t *testing.T) {
 	ownSeries := len(share(coordinator.Placement(), coordinator, all))
 	require.Less(t, ownSeries, seriesCount)
 
-	// Earlier releases do not know the message, so only the coordinator's own replicas count until the upgrade is finalized.
-	for version, counted := range map[uint8]int{protocol.Release070: ownSeries, protocol.Release080: seriesCount} {
-		w.cluster.SetVersion(version)
-		result, err := clientOf(coordinator).post(t.Context(), encode(t, all...))
-		require.NoError(t, err)
-		require.EqualValues(t, counted*displacedOfEach, result.Displaced)
-		require.Equal(t, result.Samples-result.Displaced, result.Stored())
-		require.Contains(t, result.FirstDisplaced, " between ")
-	}
+	result, err := clientOf(coordinator).post(t.Context(), encode(t, all...))
+	require.NoError(t, err)
+	require.EqualValues(t, seriesCount*displacedOfEach, result.Displaced)
+	require.Equal(t, result.Samples-result.Displaced, result.Stored())
+	require.Contains(t, result.FirstDisplaced, " between ")
 }
 
 func FuzzDisplaced(f *testing.F) {

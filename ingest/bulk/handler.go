@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"mime"
 	"net/http"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -31,8 +30,6 @@ const (
 	maxYield = queueTimeout / 2
 )
 
-const notUpgraded = "some nodes of this cluster run a release that can't import chunks, or have not been seen since the start; upgrade or remove them"
-
 // Handler serves the endpoint.
 type Handler struct {
 	cluster *Cluster
@@ -53,13 +50,9 @@ func NewHandler(c *Cluster, in *intake.Intake, opts HandlerOptions) *Handler {
 
 // ServeTarget responds to a GET request with the Target. It says nothing about stored data.
 func (h *Handler) ServeTarget(w http.ResponseWriter, req *http.Request) {
-	switch {
-	case h.opts.Standby:
+	if h.opts.Standby {
 		const text = "this node belongs to a standby, which stores only what its primary has; import into the primary"
 		envelope.Write(w, http.StatusConflict, failure(http.StatusConflict, text))
-		return
-	case !h.cluster.Supported():
-		envelope.Write(w, http.StatusNotImplemented, failure(http.StatusNotImplemented, notUpgraded))
 		return
 	}
 
@@ -94,10 +87,6 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	q := h.in.Begin("chunk_import", w, r)
 	defer q.End()
-	if !h.cluster.Supported() {
-		q.JSON(http.StatusNotImplemented, failure(http.StatusNotImplemented, notUpgraded))
-		return
-	}
 	var result Result
 	if err == nil {
 		result, err = h.store(q, r)
@@ -157,9 +146,6 @@ func (h *Handler) store(q *intake.Request, r *http.Request) (Result, error) {
 	all, err := decode(body, take)
 	if err != nil {
 		return Result{}, err
-	}
-	if h.opts.TakesDeltas != nil && !h.opts.TakesDeltas() && slices.ContainsFunc(all, func(s chunk.Series) bool { return s.NewSince03() }) {
-		return Result{}, ingest.Errorf(ingest.DeltaTemporality, "the request has deltas, or start timestamps in the encoding of release 0.4.0")
 	}
 	v := validator{labels: limits.LabelLimits(), retention: h.opts.RetentionText(), maxSeriesBytes: min(limits.Options().DecodedBytes, maxSeriesBytes)}
 	v.policy = h.opts.Expiry()

@@ -59,8 +59,6 @@ func (standalone) AfterDeletion(_ context.Context, _ uint64, f func(uint64) erro
 
 // HandlerOptions are the options of a Handler. All but Standby and Registerer are required.
 type HandlerOptions struct {
-	// TakesDeltas reports whether all nodes know deltas and packed start timestamps; nil says that they do.
-	TakesDeltas func() bool
 	// TextAsChunks returns Target.TextAsChunks; nil means false.
 	TextAsChunks func() bool
 	// ClusterID returns the ID of the cluster.

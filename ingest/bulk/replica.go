@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/placement"
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/storage/bundle"
 	"github.com/barograph-db/barograph/storage/chunk"
@@ -96,17 +95,12 @@ func (c *Cluster) recordLocal(ctx context.Context, coordinator placement.NodeID,
 }
 
 func (c *Cluster) storeRemote(ctx context.Context, to placement.NodeID, o order, body []byte, left displaced) error {
-	request, isCounting := o.encode(), c.peers.AllSupport(protocol.Release080)
-	if isCounting {
-		request = o.encodeCounting()
-	}
-
 	s, err := c.peers.Open(ctx, to, storeMethod)
 	if err != nil {
 		return err
 	}
 	defer s.Close()
-	if err = s.Send(request); err == nil {
+	if err = s.Send(o.encodeCounting()); err == nil {
 		err = s.Send(body)
 	}
 	if err != nil && !errors.Is(err, io.EOF) { // After io.EOF, Recv returns the handler's response.
@@ -116,7 +110,7 @@ func (c *Cluster) storeRemote(ctx context.Context, to placement.NodeID, o order,
 	if err != nil {
 		return err
 	}
-	if err := decodeReply(reply); err != nil || !isCounting {
+	if err := decodeReply(reply); err != nil {
 		return err
 	}
 

@@ -2,14 +2,12 @@ package merge
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math"
 	"slices"
 	"sync/atomic"
 	"time"
 
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
@@ -22,8 +20,6 @@ const (
 	// maxImportBytes is about the size of the series in one import.
 	maxImportBytes = 8 << 20
 )
-
-var errUnsupported = errors.New("the histories of two sites can be merged " + protocol.Finalize)
 
 // Merger merges the other site's samples into this site.
 type Merger struct {
@@ -84,7 +80,7 @@ func (m *Merger) Import(ctx context.Context, since int64, batch []chunk.Series) 
 			span = series.Span{Mint: min(span.Mint, c.MinT), Maxt: max(span.Maxt, c.MaxT)}
 		}
 	}
-	if span.Maxt < since-margin || !m.opts.Supported() {
+	if span.Maxt < since-margin {
 		return false, nil
 	}
 
@@ -191,9 +187,6 @@ func (m *Merger) mergeContested(ctx context.Context, d decider, all []contested)
 
 // inTurn calls change while nothing else on this node merges.
 func (m *Merger) inTurn(ctx context.Context, change func() error) error {
-	if !m.opts.Supported() {
-		return errUnsupported
-	}
 	select {
 	case m.turn <- struct{}{}:
 		defer func() { <-m.turn }()

@@ -34,8 +34,6 @@ type Options struct {
 	// State is replicated by Propose.
 	State   *State
 	Propose func(ctx context.Context, state string, command []byte) ([]byte, error)
-	// Supported reports whether all nodes know State and corrections.
-	Supported func() bool
 
 	Logger *slog.Logger
 }

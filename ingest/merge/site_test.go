@@ -107,7 +107,6 @@ func newSite(t *testing.T, wins bool, ls series.Labels, h history) *site {
 		Describe:  func() Profile { return s.profile },
 		Deletions: func() []catalog.Deletion { return s.deletions },
 		Propose:   func(_ context.Context, _ string, command []byte) ([]byte, error) { return state.Apply(command), nil },
-		Supported: func() bool { return true },
 	})
 	return s
 }

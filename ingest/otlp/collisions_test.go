@@ -105,7 +105,6 @@ func TestCollidingDeltas(t *testing.T) {
 			n := newNode(t, limit.Options{})
 			var log strings.Builder
 			n.handler.opts.Logger = slog.New(slog.NewTextHandler(&log, nil))
-			n.handler.opts.Deltas = func() bool { return true }
 			settings := DefaultSettings()
 			settings.PromoteResourceAttributes = c.promoted
 			n.handler.Set(settings)
@@ -133,7 +132,6 @@ func TestCollisionsAmongManySeries(t *testing.T) {
 	const count = 40_000
 	n := newNode(t, limit.Options{})
 	n.discard = true
-	n.handler.opts.Deltas = func() bool { return true }
 	counter := n.handler.metrics.warnings.WithLabelValues(string(overwritten))
 	body := string(corpus(count, count, delta)[0])
 

@@ -24,10 +24,9 @@ type decoder struct {
 	period uint64 // period of the request, for seen
 	marks  []uint32
 	// writer is a hash of the writer's scope, and zero without one. It keeps the warnings and start times of scopes apart.
-	writer      uint64
-	userScope   *userscope.Scope // nil without one
-	takesDeltas bool
-	body        []byte
+	writer    uint64
+	userScope *userscope.Scope // nil without one
+	body      []byte
 	// side has copies of attributes that were not adjacent in the body.
 	side []byte
 
@@ -54,8 +53,6 @@ type decoder struct {
 	buckets    int           // maximum number in a histogram
 	mostLabels int           // maximum number for a series
 	lookback   time.Duration // of queries, for target_info
-	// keepsZeroThresholds is the result of Options.ZeroThresholds for the request.
-	keepsZeroThresholds bool
 	scratch
 	memory
 }

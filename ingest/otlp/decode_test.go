@@ -261,7 +261,6 @@ func BenchmarkPipeline(b *testing.B) {
 		b.Run(c.name, func(b *testing.B) {
 			n := newNode(b, limit.Options{})
 			n.discard = true
-			n.handler.opts.Deltas = func() bool { return true }
 			bodies := corpus(c.series, perRequest, c.temporality)
 			send := func(body []byte) {
 				if w := n.post(string(body), "Content-Type", "application/x-protobuf", "Content-Encoding", c.encoding); w.Code != 200 {

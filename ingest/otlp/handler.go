@@ -23,11 +23,6 @@ type Options struct {
 	Lookback time.Duration
 	// TypeAndUnitLabels adds the labels __type__ and __unit__.
 	TypeAndUnitLabels bool
-	// Deltas reports whether metrics with delta temporality may be stored; nil rejects them.
-	Deltas func() bool
-	// ZeroThresholds reports whether exponential histograms keep their zero thresholds; nil keeps them. Release 0.7.0 stores
-	// 1e-128 instead, so a series that it receives in turn with this one would seem to be reset again and again.
-	ZeroThresholds func() bool
 	// Logger takes warnings about senders; may be nil.
 	Logger *slog.Logger
 	// Registerer takes the metrics; may be nil.
@@ -140,8 +135,7 @@ func (h *Handler) store(q *intake.Request, r *http.Request, f format) (response,
 		}
 	}
 	t := h.translation.Load()
-	d.writer, d.takesDeltas = 0, h.opts.Deltas != nil && h.opts.Deltas()
-	d.keepsZeroThresholds = h.opts.ZeroThresholds == nil || h.opts.ZeroThresholds()
+	d.writer = 0
 	d.userScope = userscope.Of(r.Context())
 	if d.userScope != nil {
 		d.writer = t.hash.Sum([]byte(d.userScope.Key())).Hi | 1

@@ -25,9 +25,9 @@ func gaugeOf(name string) string {
 	return fmt.Sprintf(`{"name": %q, "gauge": {"dataPoints": [{%s, "asInt": 1}]}}`, name, now())
 }
 
-func deltaSum(name string, points int) string {
+func sumWithoutTemporality(name string, points int) string {
 	list := strings.TrimSuffix(strings.Repeat(fmt.Sprintf(`{%s, "asInt": 1},`, now()), points), ",")
-	return fmt.Sprintf(`{"name": %q, "sum": {"aggregationTemporality": 1, "dataPoints": [%s]}}`, name, list)
+	return fmt.Sprintf(`{"name": %q, "sum": {"dataPoints": [%s]}}`, name, list)
 }
 
 // toProtobuf encodes a JSON request as protobuf.
@@ -51,23 +51,24 @@ func TestAnswers(t *testing.T) {
 	require.Empty(t, w.Body.Bytes(), "an ExportMetricsServiceResponse without partial success")
 
 	// A part is rejected permanently: the rest is stored, and the sender must not retry.
-	body := requestOf(gaugeOf("kept"), deltaSum("http.requests", 3))
+	body := requestOf(gaugeOf("kept"), sumWithoutTemporality("http.requests", 3))
 	w = n.post(body)
 	require.Equal(t, 200, w.Code)
 	require.Contains(t, n.text(), `{__name__="kept", job="shop"} 1`)
-	require.JSONEq(t, `{"partialSuccess": {"rejectedDataPoints": "3", "errorMessage": "err-barograph-delta-temporality: the metric has delta temporality, which is supported only when all nodes of the cluster are upgraded: refused 3 samples; first: metric \"http.requests\" of job \"shop\""}}`, w.Body.String())
+	require.Regexp(t, `^{"partialSuccess":{"rejectedDataPoints":"3","errorMessage":"err-barograph-bad-metric: .*refused 3 samples; `+
+		`first: metric \\"http.requests\\" of job \\"shop\\" has no aggregation temporality"}}$`, w.Body.String())
 	w = n.post(toProtobuf(t, body), "Content-Type", "application/x-protobuf")
 	num, _, k := protowire.ConsumeTag(w.Body.Bytes())
 	require.Equal(t, protowire.Number(1), num)
 	partial, _ := protowire.ConsumeBytes(w.Body.Bytes()[k:])
 	require.Equal(t, []byte{1 << 3, 3, 2<<3 | 2}, partial[:3])
-	require.Contains(t, string(partial), "err-barograph-delta-temporality")
+	require.Contains(t, string(partial), "err-barograph-bad-metric")
 
 	// Everything is rejected permanently.
-	body = requestOf(deltaSum("http.requests", 3))
+	body = requestOf(sumWithoutTemporality("http.requests", 3))
 	w = n.post(body)
 	require.Equal(t, 400, w.Code)
-	require.Contains(t, w.Body.String(), `{"code":3,"message":"err-barograph-delta-temporality: `)
+	require.Contains(t, w.Body.String(), `{"code":3,"message":"err-barograph-bad-metric: `)
 	w = n.post(toProtobuf(t, body), "Content-Type", "application/x-protobuf")
 	require.Equal(t, 400, w.Code)
 	require.Equal(t, []byte{1 << 3, 3, 2<<3 | 2}, w.Body.Bytes()[:3], "a google.rpc.Status")

@@ -229,7 +229,7 @@ func (d *decoder) exponential(m *metric, from, to int) error {
 	}
 	p := d.pointOf(m, h, attributes)
 
-	if zeroThreshold != 0 && d.keepsZeroThresholds {
+	if zeroThreshold != 0 {
 		n.ZeroThreshold = zeroThreshold
 	}
 

@@ -23,21 +23,17 @@ func TestZeroThreshold(t *testing.T) {
 	for _, c := range []struct {
 		name, threshold string
 		temporality     temporality
-		upgrading       bool
 		want            string // empty if the data point is rejected
 	}{
 		{name: "cumulative", threshold: "0.25", temporality: cumulative, want: ownBucket},
 		{name: "delta", threshold: "0.25", temporality: delta, want: ownBucket},
 		{name: "none", threshold: "0", temporality: cumulative, want: defaultBucket},
-		{name: "during an upgrade", threshold: "0.25", temporality: cumulative, upgrading: true, want: defaultBucket},
 		{name: "negative", threshold: "-1", temporality: cumulative, want: "{count:10, sum:4, [-0,0]:8, (1,2]:2}"},
 		{name: "not a number", threshold: `"NaN"`, temporality: cumulative},
 		{name: "infinite", threshold: `"Infinity"`, temporality: cumulative, want: "{count:10, sum:4, [-Inf,+Inf]:8, (1,2]:2}"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			n := newNode(t, limit.Options{})
-			n.handler.opts.Deltas = func() bool { return true }
-			n.handler.opts.ZeroThresholds = func() bool { return !c.upgrading }
 			w := n.export(fmt.Sprintf(`{"name": "wait", "exponentialHistogram": {"aggregationTemporality": %d, "dataPoints": [
 				{%s, "count": 10, "sum": 4, "zeroCount": 8, "zeroThreshold": %s, "positive": {"bucketCounts": [2]}}]}}`, c.temporality, now(), c.threshold))
 			if c.want == "" {

@@ -53,7 +53,7 @@ func (d *decoder) metric(from, to int) error {
 	}
 	name, unit := d.hash.Sum(m.name), d.hash.Sum(m.unit)
 	d.describe(&m, name, unit, points)
-	m.delta = when == delta && d.takesDeltas
+	m.delta = when == delta
 	s, kindKey := &d.scopes[m.scope], ingest.Key{Hi: uint64(m.kind), Lo: uint64(m.kind)}
 	m.key = d.hash.Mix(d.hash.Mix(s.key, name, unit), kindKey, ingest.Key{})
 	m.identity = d.hash.Mix(d.hash.Mix(s.identity, name, unit), kindKey, ingest.Key{})
@@ -67,7 +67,7 @@ func (d *decoder) metric(from, to int) error {
 		return err
 	}
 	if m.kind != gauge && m.kind != summary && when != cumulative && !m.delta {
-		return d.refuseData(&m, data, points, when)
+		return d.refuseData(&m, data, points)
 	}
 	b := d.body[:data.to]
 	for i := int(data.from); i < len(b); {
@@ -171,17 +171,13 @@ func (d *decoder) describeMetric(m *metric) string {
 	return s
 }
 
-// refuseData rejects all data points of a metric without a temporality that can be stored.
-func (d *decoder) refuseData(m *metric, at place, points int, when temporality) error {
+// refuseData rejects all data points of a metric without a temporality.
+func (d *decoder) refuseData(m *metric, at place, points int) error {
 	counts := ingest.Counts{Samples: points}
 	if m.kind == exponential {
 		counts = ingest.Counts{Histograms: points}
 	}
-	if when == delta {
-		d.batch.Rejections.Add(ingest.DeltaTemporality, counts, func() string { return d.describeMetric(m) })
-	} else {
-		d.batch.Rejections.Add(ingest.BadMetric, counts, func() string { return d.describeMetric(m) + " has no aggregation temporality" })
-	}
+	d.batch.Rejections.Add(ingest.BadMetric, counts, func() string { return d.describeMetric(m) + " has no aggregation temporality" })
 	d.points += points
 	d.refused += points
 	r := &d.resources[d.scopes[m.scope].resource]

@@ -25,8 +25,6 @@ func TestReusedDecoder(t *testing.T) {
 			settings.PromoteScopeMetadata = r.IntN(3) == 0
 			settings.ConvertHistogramsToNHCB = r.IntN(2) == 0
 			n.handler.translation.Store(newTranslation(settings, r.IntN(2) == 0))
-			takesDeltas := r.IntN(4) > 0
-			n.handler.opts.Deltas = func() bool { return takesDeltas }
 
 			body := reuse.Damage(r, []byte(toProtobuf(t, requestMaker{r}.request())))
 			w := n.post(string(body), "Content-Type", string(protobufFormat))

@@ -52,7 +52,7 @@ func NewCluster(p peers.Peers, sharing *share.Sharing, state *lists.State, isola
 // Configure sets the options with which a Gateway takes part in the cluster.
 func (c *Cluster) Configure(opts *Options) {
 	opts.Lists = c.lists
-	opts.clusterMaxBytes, opts.catchUp, opts.replace = c.lists.lists.MaxBytes, c.lists.catchUp, c.lists.replace
+	opts.clusterMaxBytes, opts.catchUp, opts.replace = lists.RaisedMaxBytes, c.lists.catchUp, c.lists.replace
 	opts.Mine, opts.Confirm, opts.otherParts = c.sharing.OwnsGroup, c.sharing.Fence().Confirm, c.otherGroups
 }
 

@@ -29,8 +29,8 @@ func (g *Gateway) checkRoom(e *entry, p *group.Push) error {
 // maxBytes returns the limit on the size of all lists.
 func (g *Gateway) maxBytes() int {
 	limit := g.settings.Load().MaxBytes
-	if g.opts.clusterMaxBytes != nil {
-		limit = min(limit, g.opts.clusterMaxBytes())
+	if g.opts.clusterMaxBytes > 0 {
+		limit = min(limit, g.opts.clusterMaxBytes)
 	}
 	return limit
 }

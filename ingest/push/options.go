@@ -55,12 +55,12 @@ type Options struct {
 	RegexLimits series.RegexLimits
 	// Account opens the account for a response that lists groups, or for the scopes of an import. By default there is no limit.
 	Account func(context.Context) Account
-	// clusterMaxBytes returns the limit of Raft on the lists, which rises with an upgrade. It is nil on a standalone node.
-	clusterMaxBytes func() int
+	// clusterMaxBytes is the limit of Raft on the lists. It is 0 on a standalone node.
+	clusterMaxBytes int
 	// catchUp waits until Lists has what other nodes have saved so far. It is nil on a standalone node.
 	catchUp func(context.Context) error
 	// replace is replicatedLists.replace. It is nil on a standalone node.
-	replace func(ctx context.Context, g groups.Group, list []byte, old uint64) (compared bool, _ error)
+	replace func(ctx context.Context, g groups.Group, list []byte, old uint64) error
 
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer

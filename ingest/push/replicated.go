@@ -7,7 +7,6 @@ import (
 	"iter"
 
 	"github.com/barograph-db/barograph/cluster/peers"
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/ingest/push/groups"
 	"github.com/barograph-db/barograph/ingest/share/lists"
 )
@@ -20,9 +19,6 @@ type replicatedLists struct {
 
 func newReplicatedLists(p peers.Peers, state *lists.State) replicatedLists {
 	return replicatedLists{state, lists.New(lists.Options{
-		ReadByAll: func() bool { return p.AllSupport(protocol.PushedGroups) },
-		IsRaised:  func() bool { return p.AllSupport(protocol.MorePushedGroups) },
-		Compares:  func() bool { return p.AllSupport(protocol.ComparedLists) },
 		Propose: func(ctx context.Context, command []byte) ([]byte, error) {
 			return p.Propose(ctx, lists.StateName, command)
 		},
@@ -31,22 +27,16 @@ func newReplicatedLists(p peers.Peers, state *lists.State) replicatedLists {
 
 // Put implements groups.Lists.
 func (l replicatedLists) Put(ctx context.Context, g groups.Group, list []byte) error {
-	return listError(list, l.lists.Put(ctx, string(g), list))
+	return listError(l.lists.Put(ctx, string(g), list))
 }
 
-// replace is Put if the group's list has the checksum old. compared is false, and nothing is done, if some node can't check that.
-func (l replicatedLists) replace(ctx context.Context, g groups.Group, list []byte, old uint64) (compared bool, _ error) {
-	if !l.lists.Compares() {
-		return false, nil
-	}
-	return true, listError(list, l.lists.Replace(ctx, string(g), list, old))
+// replace is Put if the group's list has the checksum old.
+func (l replicatedLists) replace(ctx context.Context, g groups.Group, list []byte, old uint64) error {
+	return listError(l.lists.Replace(ctx, string(g), list, old))
 }
 
 // listError returns the result of saving a list, as groups.Lists has it.
-func listError(list []byte, err error) error {
-	if len(list) == 0 && errors.Is(err, lists.ErrOlder) {
-		return nil // There are no lists.
-	}
+func listError(err error) error {
 	if errors.Is(err, lists.ErrFull) {
 		err = fmt.Errorf("%w: %w", groups.ErrFull, err)
 	}
@@ -55,10 +45,7 @@ func listError(list []byte, err error) error {
 
 // catchUp returns once this node's copy has all changes that were committed before the call.
 func (l replicatedLists) catchUp(ctx context.Context) error {
-	if err := l.lists.CatchUp(ctx, l.state); !errors.Is(err, lists.ErrOlder) {
-		return err
-	}
-	return nil // There are no lists.
+	return l.lists.CatchUp(ctx, l.state)
 }
 
 // Get implements groups.Lists.

@@ -52,19 +52,7 @@ func (g *Gateway) replaceList(ctx context.Context, e *entry, list []byte) error 
 
 func (g *Gateway) compareAndPut(ctx context.Context, e *entry, list []byte) error {
 	if g.opts.replace != nil {
-		if compared, err := g.opts.replace(ctx, e.Key, list, e.listSum); compared {
-			return err
-		}
-	}
-
-	// Until an upgrade is finalized, only this node compares, and another may write just after that.
-	if g.opts.catchUp != nil {
-		if err := g.catchUp(ctx); err != nil {
-			return err
-		}
-		if !g.knowsList(e) {
-			return lists.ErrChanged
-		}
+		return g.opts.replace(ctx, e.Key, list, e.listSum)
 	}
 	return g.opts.Lists.Put(ctx, e.Key, list)
 }

@@ -42,9 +42,6 @@
 // For a target with the label __zone__, the job's scrapers in that zone outrank all others. The hash decides among them or,
 // if there are none, among the rest. Since that is still one order of the nodes for each target, handovers work as above.
 //
-// Release 0.5.0 ignores the label, so a node uses it only once the upgrade is finalized, and publishes that. Until all nodes
-// have done so, it scrapes the targets that it owns by either rule.
-//
 // # Limiting the nodes that scrape
 //
 // Service discovery may be expensive for others, such as the Kubernetes API. Scrapers selects the nodes that run it for a job if their

@@ -21,7 +21,7 @@ type NodeState struct {
 	Jobs, Known uint64
 	// View is the digest of the nodes that keep groups, as seen by this node.
 	View uint64
-	// Zonal is set if the node assigns targets by their zones. It does so once it knows that the upgrade is finalized.
+	// Zonal says that the node assigns targets by their zones. It is always set, and only release 0.8.0 reads it.
 	Zonal bool
 }
 

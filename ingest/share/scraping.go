@@ -12,7 +12,6 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/ingest/scrape/job"
 )
@@ -99,12 +98,10 @@ func (s *Sharing) describeJobsLocked(own *NodeState, now time.Time) {
 		return
 	}
 
-	own.Zonal = s.peers.AllSupport(protocol.ZonalScraping)
+	own.Zonal = true
 	jobs, known := Digest(t.jobs)
-	if own.Zonal { // The digest of 0.5.0 has no zones.
-		for _, j := range t.jobs {
-			known += j.Zones
-		}
+	for _, j := range t.jobs {
+		known += j.Zones
 	}
 
 	// Targets may change all the time, so their digest is not published at once.

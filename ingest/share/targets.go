@@ -52,8 +52,6 @@ type Targets struct {
 	jobs     map[string]jobShares
 	scrapers int
 	cluster  Cluster // from which it was computed
-	zonal    bool    // this node assigns targets by their zones
-	allZonal bool    // so do all nodes with which it shares them
 }
 
 type jobShares struct {
@@ -83,8 +81,6 @@ func (t *Targets) With(jobs []Job, c Cluster, now time.Time) *Targets {
 
 	next := &Targets{self: t.self, jobs: make(map[string]jobShares, len(jobs))}
 	next.cluster = Cluster{slices.Clone(c.Nodes), maps.Clone(c.States), c.MaxScrapers}
-	next.zonal = own.Zonal
-	next.allZonal = own.Zonal && !slices.ContainsFunc(peers, func(n Node) bool { return !c.States[n.ID].Zonal })
 	scrapers := map[placement.NodeID]bool{}
 	from := 0
 	for _, j := range jobs {
@@ -147,15 +143,7 @@ func (t *Targets) Has(job string, key uint64, now time.Time) bool {
 // hasInZone reports whether this node scrapes the target of a job with that zone and key.
 func (t *Targets) hasInZone(job, zone string, key uint64, now time.Time) bool {
 	s, ok := t.jobs[job]
-	if !ok {
-		return false
-	}
-	if t.zonal && s.hasInZone(zone, key, now) {
-		return true
-	}
-
-	// A node that still ignores zones may not take the targets of its zone, so their former owners continue.
-	return !t.allZonal && s.Has(key, now)
+	return ok && s.hasInZone(zone, key, now)
 }
 
 // Discovers reports whether this node runs the service discoveries of a job.

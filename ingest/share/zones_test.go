@@ -69,29 +69,6 @@ func TestTargetsStayInTheirZone(t *testing.T) {
 	}
 }
 
-// Until all nodes know that the upgrade is finalized, each target keeps the owner that 0.5.0 gives it.
-func TestZonesWaitForAllNodes(t *testing.T) {
-	for informed := range 0b111 {
-		cluster := zonalCluster("a", "b", "c")
-		for i, n := range cluster.Nodes {
-			state := cluster.States[n.ID]
-			state.Zonal = informed>>i&1 == 1
-			decoded, err := DecodeNodeState(state.Append(nil))
-			require.NoError(t, err)
-			cluster.States[n.ID] = decoded
-		}
-
-		for key := range uint64(zonalKeys) {
-			owner, _ := Owner(key, cluster.Nodes)
-			want := []int{slices.IndexFunc(cluster.Nodes, func(n Node) bool { return n.ID == owner })}
-			if informed&1 == 1 {
-				want = slices.Compact([]int{0, want[0]})
-			}
-			require.Equal(t, want, scrapersOf(cluster, "a", key), "informed nodes: %03b", informed)
-		}
-	}
-}
-
 func TestHandoverToAReturningZone(t *testing.T) {
 	now := time.Unix(0, 0)
 	targets := NewTargets(id(1)).With(jobsOf("F"), zonalCluster("a"), now)

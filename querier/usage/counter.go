@@ -13,7 +13,6 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/querier/selectors"
 	"github.com/barograph-db/barograph/storage/backoff"
@@ -129,9 +128,6 @@ func (c *Counter) Run(ctx context.Context) error {
 
 // commit adds this node's counts to the State if they are news or due, and reports whether it has.
 func (c *Counter) commit(ctx context.Context, timeout time.Duration, due bool) bool {
-	if !c.opts.Peers.AllSupport(protocol.Usage) {
-		return false
-	}
 	c.mu.Lock()
 	t := c.mu.recent
 	if due = due && len(t.scopes) > 0 || c.opts.State.lacks(t); due {

@@ -9,8 +9,6 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"golang.org/x/sync/semaphore"
 
-	"github.com/barograph-db/barograph/cluster/placement"
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cluster/vote"
 	"github.com/barograph-db/barograph/ruler/alertmanager/state"
 	"github.com/barograph-db/barograph/storage/scope"
@@ -99,7 +97,7 @@ func New(opts Options) *Alertmanager {
 // Attach connects the Alertmanager with its node, which must have locked its data directory. It starts nothing.
 func (a *Alertmanager) Attach(c Cluster) {
 	if c.Settings == nil {
-		c.Settings = vote.NewBoard(c.Peers, func(placement.NodeID) bool { return true })
+		c.Settings = vote.NewBoard(c.Peers)
 	}
 	a.cluster, a.client = c, state.Client{State: c.State, Group: c.Peers, Clock: a.opts.Clock}
 	a.handleRelays()
@@ -207,8 +205,6 @@ type Status struct {
 	// ConfigErr is the error of the last attempt to load the file. HasConfig is set if an earlier one is in force.
 	ConfigErr error
 	HasConfig bool
-	// Upgrading is set while some nodes do not support it.
-	Upgrading bool
 	// Differs is set if another configuration has won the vote.
 	Differs bool
 	// Failing has the integrations that keep failing, if this node is the dispatcher.
@@ -248,8 +244,6 @@ func (a *Alertmanager) Status() Status {
 		status.Failing, status.Backlogs = t.failing, t.backlogs
 	}
 	if a.attached.Load() && a.cluster.Peers.Placement() != nil {
-		status.Upgrading = !a.cluster.Peers.AllSupport(protocol.Alertmanager)
-
 		// Nodes whose votes are unknown may have no file at all, unless one of them is the dispatcher.
 		m, dispatcher := a.countVotes(s), a.client.Dispatcher().Node
 		otherDispatches := dispatcher != "" && dispatcher != a.cluster.Peers.Self().String()

@@ -232,8 +232,8 @@ func (a *Alertmanager) propose(r *request, cmd state.Command) (state.Result, err
 	result, err := a.client.Propose(ctx, cmd)
 	a.noteBudget(&cmd, result)
 	switch {
-	case err == nil || errors.Is(err, state.ErrUpgrading):
-		return result, err
+	case err == nil:
+		return result, nil
 	case r.scoped(): // The cause may name nodes.
 		return result, errUnconfirmed
 	}

@@ -15,7 +15,6 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/ruler"
 	"github.com/barograph-db/barograph/ruler/alert"
 	"github.com/barograph-db/barograph/ruler/alertmanager/state"
@@ -299,14 +298,7 @@ func TestOnlyAValidConfigurationDispatches(t *testing.T) {
 		r.expect(time.Minute)
 
 		r.configure(basic)
-		r.cluster.SetVersion(protocol.Alertmanager - 1)
 		valid := r.start()
-		r.expect(time.Minute)
-		require.True(r.t, valid.Status().Upgrading)
-		status, text := r.do("", http.MethodPost, "alerts", `[{"labels":{"a":"b"}}]`)
-		require.Equal(r.t, http.StatusServiceUnavailable, status)
-		require.Contains(r.t, text, "upgraded")
-		r.cluster.SetVersion(protocol.Current)
 		r.expect(2*time.Second, "a+")
 
 		r.configure("route: {}")

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/peers"
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/ruler/alertmanager/state"
 	"github.com/barograph-db/barograph/storage/backoff"
 )
@@ -35,32 +34,20 @@ const (
 	rankOff
 )
 
-// Releases before 0.8.0 have two ranks besides rankFit.
-const earlierRankUnfit, earlierRankOff = 1, 2
-
 func (a *Alertmanager) rank(s *setup, outvoted bool) int {
-	rank := rankFit
 	switch fit := a.cluster.Fit(); {
 	case s.Off:
-		rank = rankOff
+		return rankOff
 	case !fit && outvoted:
-		rank = rankUnfitOutvoted
+		return rankUnfitOutvoted
 	case !fit:
-		rank = rankUnfit
+		return rankUnfit
 	case outvoted:
-		rank = rankOutvoted
+		return rankOutvoted
 	case s.err != nil && time.Since(s.errChanged) >= rolloutTimeout:
-		rank = rankReloadFailed
+		return rankReloadFailed
 	}
-
-	// Nodes compare their ranks with the dispatcher's, so all must use the same scale.
-	switch {
-	case rank == rankFit || a.cluster.Peers.AllSupport(protocol.SettingVotes):
-		return rank
-	case rank == rankOff:
-		return earlierRankOff
-	}
-	return earlierRankUnfit
+	return rankFit
 }
 
 // claimRank is the rank with which this node challenges a dispatcher.
@@ -75,17 +62,12 @@ func (a *Alertmanager) claimRank(s *setup, outvoted bool) int {
 func (a *Alertmanager) shouldClaim(watch *liveness) bool {
 	s := a.setup.Load()
 	m, dispatcher := a.countVotes(s), watch.seen
-	if !m.overrules(dispatcher) {
-		watch.accepted = time.Now()
-	} else if time.Since(watch.accepted) >= rolloutTimeout {
-		dispatcher.Rank = max(dispatcher.Rank, earlierRankUnfit)
-	}
 	if s.config == nil {
 		return false
 	}
 
 	// The dispatcher's configuration may have won since its last step.
-	if dispatcher.Rank == rankOutvoted && a.cluster.Peers.AllSupport(protocol.SettingVotes) && m.includes(dispatcher) {
+	if dispatcher.Rank == rankOutvoted && m.includes(dispatcher) {
 		dispatcher.Rank = rankFit
 	}
 
@@ -100,7 +82,7 @@ func (a *Alertmanager) shouldClaim(watch *liveness) bool {
 // Run sends notifications whenever this node is the dispatcher, until ctx ends. It then lets the running ones finish, and hands over.
 func (a *Alertmanager) Run(ctx context.Context) error {
 	defer a.finishRelays(ctx)
-	for watch := (liveness{since: time.Now(), accepted: time.Now()}); ctx.Err() == nil; backoff.Sleep(ctx, electionInterval) {
+	for watch := (liveness{since: time.Now()}); ctx.Err() == nil; backoff.Sleep(ctx, electionInterval) {
 		seen := a.client.Dispatcher()
 		leader, _ := a.cluster.Peers.Leader()
 		watch.observe(seen, leader, time.Now())

@@ -15,8 +15,6 @@ type liveness struct {
 	seen state.Dispatcher
 	// since is the time from which takeoverTimeout counts.
 	since time.Time
-	// accepted is the last time at which the vote did not overrule the dispatcher.
-	accepted time.Time
 
 	leader  placement.NodeID
 	elected time.Time

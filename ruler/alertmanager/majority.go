@@ -87,9 +87,3 @@ func (m majority) isUnanimous() bool {
 func (m majority) includes(d state.Dispatcher) bool {
 	return slices.ContainsFunc(m.ballots, func(b vote.Ballot) bool { return b.Value == m.winner && b.ID.String() == d.Node })
 }
-
-// overrules reports whether the dispatcher is of an earlier release, and in the minority. It records its own digest, and knows of no vote.
-func (m majority) overrules(d state.Dispatcher) bool {
-	isEarlier := slices.ContainsFunc(m.ballots, func(b vote.Ballot) bool { return !b.Known && b.ID.String() == d.Node })
-	return isEarlier && d.Config != "" && ballotOf(d.Config) != m.winner
-}

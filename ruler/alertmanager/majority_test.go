@@ -9,8 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/placement"
-	"github.com/barograph-db/barograph/cluster/protocol"
-	"github.com/barograph-db/barograph/ruler/alertmanager/state"
 )
 
 // toPath is basic with another path in the URL of its webhook.
@@ -152,43 +150,6 @@ func TestTieKeepsTheFileInForce(t *testing.T) {
 		r.reloadOn(toPath("/new"), unchanged)
 		r.requirePath("b", "/new")
 		require.False(r.t, changed.Status().Differs)
-	})
-}
-
-func TestMajorityReplacesAnEarlierRelease(t *testing.T) {
-	inRig(t, "route: {}", func(r *rig) {
-		r.cluster.SetVersion(protocol.SettingVotes - 1)
-		r.nodes[0].Apply(Settings{Off: true})
-		second := r.start()
-		earlier := r.cluster.Add()
-		client := state.Client{State: r.state, Group: earlier}
-		propose := func(command state.Command) (accepted bool) {
-			result, err := client.Propose(r.t.Context(), command)
-			require.NoError(r.t, err)
-			return result.Refusal == ""
-		}
-		require.True(r.t, propose(state.Command{Claim: &state.Claim{Node: earlier.Self().String()}}))
-		keepsClaim := func(d time.Duration) bool {
-			for began := time.Now(); time.Since(began) < d; time.Sleep(heartbeatInterval) {
-				if !propose(state.Command{Step: &state.Step{Term: 1, Number: r.state.Dispatcher().Step + 1, Config: "0123456789abcdef"}}) {
-					return false
-				}
-			}
-			return true
-		}
-
-		require.True(r.t, keepsClaim(time.Second))
-		r.reloadOn(basic, second)
-		require.True(r.t, keepsClaim(2*rolloutTimeout), "a tie")
-		r.reloadOn(basic, r.nodes[0])
-		require.True(r.t, keepsClaim(rolloutTimeout-5*time.Second), "the rollout may still reach it")
-		require.False(r.t, keepsClaim(10*time.Second))
-		require.True(r.t, second.dispatches())
-
-		// The earlier release claims with rank 2 if its notifications are off, which must not be better.
-		second.unfit.Store(true)
-		time.Sleep(2 * heartbeatInterval)
-		require.Equal(r.t, 1, r.state.Dispatcher().Rank)
 	})
 }
 

@@ -14,7 +14,7 @@ const (
 	// Name of the Raft state.
 	Name = "rules"
 
-	// FirstVersion is read by all releases. See Writes.
+	// FirstVersion is that of release 0.1.0.
 	FirstVersion = 1
 	// OutagesVersion adds outages and removed groups.
 	OutagesVersion = 2
@@ -56,8 +56,8 @@ type Files struct {
 	Groups []Source `json:"groups,omitempty"`
 	// Keep keeps removed groups for other groups that take over their rules. It needs version 2.
 	Keep bool `json:"keep,omitempty"`
-	// LocalOnly says that the node has left out its global groups, because some nodes cannot read version 3. A ledger that has
-	// that version rejects the command, which is outdated and would remove the global groups. Older nodes ignore the field.
+	// LocalOnly is only in the logs of earlier releases. It says that the node has left out its global groups. A ledger that has
+	// version 3 rejects such a command, which would remove them.
 	LocalOnly bool `json:"localOnly,omitempty"`
 }
 

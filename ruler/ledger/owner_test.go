@@ -97,9 +97,8 @@ func TestGoldenOwners(t *testing.T) {
 	require.Equal(t, golden.Fixture(t, "testdata/v3.json", all.String()), all.String())
 
 	restored := ledger.New()
-	restored.ReadByAll(func() int { return ledger.FirstVersion })
 	require.NoError(t, restored.Restore(snapshot))
-	require.Equal(t, ledger.OwnersVersion, restored.Writes())
+	require.Equal(t, ledger.OwnersVersion, view(restored).Version)
 	require.True(t, view(restored).Group(k).Paused)
 	want, _ := s.Room("a")
 	got, _ := restored.Room("a")

@@ -15,8 +15,6 @@ import (
 
 // State is the ledger.
 type State struct {
-	readByAll func() int // see ReadByAll
-
 	mu          sync.Mutex
 	version     int // newest version committed
 	groups      map[rules.Key]*Group
@@ -40,22 +38,6 @@ func New() *State {
 		version: FirstVersion, groups: map[rules.Key]*Group{}, digests: map[string]string{}, used: map[string]int{},
 		changed: make(chan struct{}), reshaped: make(chan struct{}),
 	}
-}
-
-// ReadByAll must be called before the ledger is used with other nodes. newest returns the newest version that all of them
-// can read.
-func (s *State) ReadByAll(newest func() int) { s.readByAll = newest }
-
-// Writes returns the newest version that may be proposed: a node that does not know the version of a command shuts down. A
-// version that was committed once may be used from then on.
-func (s *State) Writes() int {
-	s.mu.Lock()
-	written := s.version
-	s.mu.Unlock()
-	if written == version || s.readByAll == nil {
-		return version
-	}
-	return max(written, s.readByAll())
 }
 
 // View returns the current state, and a channel that is closed when it changes.

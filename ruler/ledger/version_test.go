@@ -45,29 +45,17 @@ func TestFirstVersion(t *testing.T) {
 	require.Equal(t, parts[10], string(again))
 }
 
-// Version 2 is proposed once all nodes support it, and from then on even if some are down.
-func TestVersionIsAgreedUpon(t *testing.T) {
+func TestVersionRisesWithTheFirstCommandThatNeedsIt(t *testing.T) {
 	s := ledger.New()
-	require.Equal(t, 3, s.Writes(), "there is no other node")
-	all := 1
-	s.ReadByAll(func() int { return all })
-	require.Equal(t, 1, s.Writes())
 	must(t, s, ledger.Command{Set: &ledger.Set{Source: source("a", "b")}})
-	require.Equal(t, 1, s.Writes())
-	all = 2
-	require.Equal(t, 2, s.Writes())
-	all = 1
-	require.Equal(t, 1, s.Writes())
+	require.Equal(t, ledger.FirstVersion, view(s).Version)
 	must(t, s, ledger.Command{Alive: &ledger.Alive{At: 1000}})
-	require.Equal(t, 2, s.Writes())
 
 	snapshot, err := s.Snapshot()
 	require.NoError(t, err)
-	require.Contains(t, string(snapshot), `{"version":2,`)
 	again := ledger.New()
-	again.ReadByAll(func() int { return all })
 	require.NoError(t, again.Restore(snapshot))
-	require.Equal(t, 2, again.Writes())
+	require.Equal(t, ledger.OutagesVersion, view(again).Version)
 }
 
 func TestUnknownVersions(t *testing.T) {

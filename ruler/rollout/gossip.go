@@ -13,8 +13,6 @@ const gossipKey = "rules.files"
 // Gossip exchanges the Sets of the nodes.
 type Gossip struct {
 	Peers peers.Peers
-	// Publishes reports whether a node's release publishes its Set. An entry may outlast a rollback.
-	Publishes func(placement.NodeID) bool
 }
 
 // Publish replaces the Set of this node.
@@ -33,7 +31,7 @@ func (g Gossip) Nodes() []Node {
 	published := map[placement.NodeID]*Set{}
 	for _, entry := range g.Peers.Published(gossipKey) {
 		var s Set
-		if _, err := binary.Decode(entry.Value, binary.BigEndian, &s); err == nil && g.Publishes(entry.Node) {
+		if _, err := binary.Decode(entry.Value, binary.BigEndian, &s); err == nil {
 			published[entry.Node] = &s
 		}
 	}

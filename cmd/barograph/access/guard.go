@@ -14,8 +14,6 @@ import (
 
 // Options of a Guard.
 type Options struct {
-	// ScopesSupported reports whether all nodes are known to enforce scopes. Until then scoped users get 503. It is required.
-	ScopesSupported func() bool
 	// Identified is called with the user of a request as soon as that is known, even if the request is then refused. It may
 	// be nil.
 	Identified func(context.Context, *scope.User)
@@ -136,8 +134,6 @@ func (g *Guard) authorize(users *Users, route *Route, r *http.Request) (*account
 		refused = a.deny(missingRole, "does not have the role "+route.Roles.String())
 	case a.reach != nil && !route.Scoped:
 		refused = a.deny(notScoped, "has a scope, and this route can't be restricted to one")
-	case refused == nil && a.reach != nil && !g.opts.ScopesSupported():
-		refused = refuse(notUpgraded, "users with a scope are served once this node has joined its cluster, and all nodes have been upgraded to a version that supports scopes")
 	}
 	return a, user, refused
 }

@@ -24,7 +24,7 @@ import (
 const query = "GET /api/v1/query"
 
 func newGuard(users *Users) *Guard {
-	return NewGuard(users, Options{ScopesSupported: func() bool { return true }})
+	return NewGuard(users, Options{})
 }
 
 // request has pairs of header names and values.
@@ -187,18 +187,14 @@ func TestTenants(t *testing.T) {
 	require.Equal(t, "all{}", outcome(g, as("all", h, "x|y")), "the header has no effect without tenant_label")
 }
 
-func TestScopedUsersWaitForTheUpgrade(t *testing.T) {
-	supported, identified := false, ""
+func TestScopedUsers(t *testing.T) {
+	identified := ""
 	g := NewGuard(mustLoad(t, listOf(user("all", "roles: [read]"), user("team", "roles: [read], scope: {match: up}"))), Options{
-		ScopesSupported: func() bool { return supported },
-		Identified:      func(_ context.Context, u *scope.User) { identified = u.Name },
+		Identified: func(_ context.Context, u *scope.User) { identified = u.Name },
 	})
 	require.Equal(t, "all{}", outcome(g, as("all")))
-	w := call(g, MainPort, query, as("team"))
-	require.Equal(t, http.StatusServiceUnavailable, w.Code)
-	require.NotEmpty(t, w.Header().Get("Retry-After"))
+	require.Equal(t, http.StatusForbidden, call(g, MainPort, "POST /api/v1/write", as("team")).Code)
 	require.Equal(t, "team", identified, "a refused user is identified, too")
-	supported = true
 	require.Equal(t, `team{__name__="up"}`, outcome(g, as("team")))
 
 	require.True(t, g.MayReadStatus(as("all")))
@@ -294,7 +290,7 @@ func BenchmarkProtect(b *testing.B) {
 
 // The web configuration allows only certain certificates, but the handshake also admits clients without one.
 func TestClientWithoutARequiredCertificate(t *testing.T) {
-	opts := Options{ScopesSupported: func() bool { return true }, LacksCertificate: func(*http.Request) bool { return true }}
+	opts := Options{LacksCertificate: func(*http.Request) bool { return true }}
 	open := NewGuard(nil, opts)
 	guarded := NewGuard(mustLoad(t, "anonymous: {roles: [read, write]}\n"+listOf(user("a", "roles: [read]"))), opts)
 

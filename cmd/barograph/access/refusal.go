@@ -22,7 +22,6 @@ const (
 	wrongTenant
 	unlisted
 	busy
-	notUpgraded
 	providerUnavailable
 	noCertificate
 )
@@ -40,7 +39,6 @@ var reasons = [...]struct {
 	wrongTenant:         {"wrong_tenant", http.StatusForbidden},
 	unlisted:            {"unlisted_route", http.StatusForbidden},
 	busy:                {"busy", http.StatusServiceUnavailable}, // Prometheus does not retry a 429 by default.
-	notUpgraded:         {"not_upgraded", http.StatusServiceUnavailable},
 	providerUnavailable: {"provider_unavailable", http.StatusServiceUnavailable},
 	noCertificate:       {"no_certificate", http.StatusServiceUnavailable},
 }

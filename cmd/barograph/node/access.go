@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/durable"
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cmd/barograph/access"
 	"github.com/barograph-db/barograph/cmd/barograph/audit"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
@@ -23,7 +22,7 @@ func (n *Node) usersPath() string { return n.cfg.disk.PathJoin(n.cfg.Storage.Pat
 // openAccess creates the guard of all routes, and has reloads renew its users.
 func (n *Node) openAccess(file *config.File) {
 	n.guard = access.NewGuard(file.Users(), access.Options{
-		ScopesSupported: n.scopesSupported, Identified: audit.Identify, Describe: n.installation, LacksCertificate: n.web.LacksCertificate,
+		Identified: audit.Identify, Describe: n.installation, LacksCertificate: n.web.LacksCertificate,
 		Logger: n.logger, Registerer: n.registry,
 	})
 	_, err := n.cfg.disk.Stat(n.usersPath())
@@ -131,13 +130,3 @@ func lockedRoutes() []route {
 
 // users returns the users of the current configuration. It is never nil.
 func (n *Node) users() userscope.Directory { return n.file.Load().Users() }
-
-// scopesSupported reports whether the cluster has recorded that all its nodes support scopes. They came with the same version
-// as forwarding.
-func (n *Node) scopesSupported() bool {
-	if n.cfg.Cluster.Name == "" {
-		return true
-	}
-	c := n.cluster()
-	return c != nil && c.AllSupport(protocol.Scopes)
-}

@@ -5,7 +5,6 @@ import (
 	"net/http"
 
 	"github.com/barograph-db/barograph/cluster/placement"
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/ingest/bulk"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
@@ -27,7 +26,7 @@ func (s *stack) openBulk(*scope) error {
 	s.imports = replicas
 	s.replication.ImportThrough(replicas)
 	h := bulk.NewHandler(replicas, s.intake, bulk.HandlerOptions{
-		ClusterID: s.clusterID, Standby: s.duties.Mirrors, TakesDeltas: s.gate(protocol.Deltas), MaxFuture: s.options.Limits.MaxFuture(),
+		ClusterID: s.clusterID, Standby: s.duties.Mirrors, MaxFuture: s.options.Limits.MaxFuture(),
 		Retention: s.retention.Longest, RawRetention: s.retention.Raw,
 		RetentionText: func() string { return s.retention.InForce().Times().String() },
 		Expiry:        s.db.Expiry, Slowdown: s.admission.Slowdown, Merge: s.mergeImport, TextAsChunks: s.textAsChunks, Registerer: s.registry,

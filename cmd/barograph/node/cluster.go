@@ -137,7 +137,6 @@ func (n *Node) openMember(db *storage.DB, lastLoss *losses.Latest, id placement.
 	}
 	r.openHorizon()
 	r.openRescue()
-	common.rules.ReadByAll(func() int { return ledgerVersion(r.cluster) })
 	if r.sharing, err = share.NewSharing(share.Options{
 		Peers: r.cluster, Lists: pushed, MaxScrapers: func() int { return n.file.Load().Barograph.Scrape.Nodes },
 		Fit: n.fitness.Fit, Logger: n.logger, Registerer: n.registry,

@@ -22,7 +22,7 @@ func (r *member) newDeleter(list *deletions.State) (err error) {
 		Done: r.db.Deleted, Delete: r.delete, Drop: r.dropUndeleted,
 		Cleanups: &deletions.Cleanups{Run: r.db.CleanTombstones, Publish: c.PublishCleaned, Published: c.Cleaned},
 		Replay: &deletions.Replay{
-			Peers: c, Supports: r.isWitness, Empty: !hasSamples(r.db), Dir: r.node.cfg.Storage.Path, FS: r.node.cfg.disk,
+			Peers: c, Empty: !hasSamples(r.db), Dir: r.node.cfg.Storage.Path, FS: r.node.cfg.disk,
 		},
 		GapsChanged: func() { r.updateView(c.Placement()) },
 		Logger:      r.node.logger,

@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster"
-	"github.com/barograph-db/barograph/cluster/placement"
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cmd/barograph/internal/fitness"
 )
 
@@ -26,7 +24,6 @@ func (n *Node) newFitness() {
 func (n *Node) shareFitness(c *cluster.Cluster) error {
 	return n.fitness.Join(fitness.Cluster{
 		Peers: c, Raft: c.Group(), Yielding: c.Links().Yielding,
-		Reports: func(id placement.NodeID) bool { return c.Supports(id, protocol.Release060) },
 	})
 }
 

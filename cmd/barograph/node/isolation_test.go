@@ -166,7 +166,7 @@ func (m *isolation) start() {
 	for _, n := range m.fleet.nodes {
 		require.Eventually(m.t, func() bool {
 			p := n.running()
-			return p != nil && p.node.Ready() && p.node.scopesSupported()
+			return p != nil && p.node.Ready()
 		}, settleTime, time.Second, n.name)
 	}
 	time.Sleep(15 * time.Second) // The nodes agree on the owners of groups.

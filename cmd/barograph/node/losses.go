@@ -6,7 +6,6 @@ import (
 	"github.com/barograph-db/barograph/cluster/completeness"
 	"github.com/barograph-db/barograph/cluster/horizon"
 	"github.com/barograph-db/barograph/cluster/placement"
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cmd/barograph/internal/losses"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -15,7 +14,7 @@ import (
 func (r *member) openLosses(made bool) (err error) {
 	c, n := r.cluster, r.node
 	r.losses, err = losses.Open(losses.Options{
-		Peers: c, Supports: r.isWitness, IsNew: made,
+		Peers: c, IsNew: made,
 		DB: r.db, Outbox: r.outbox, Repairer: r.repairer,
 		GapsChanged: func() {
 			r.publishGaps()
@@ -25,11 +24,6 @@ func (r *member) openLosses(made bool) (err error) {
 		Dir: n.cfg.Storage.Path, FS: n.cfg.disk, Logger: n.logger, Registerer: n.registry,
 	})
 	return err
-}
-
-// isWitness reports whether a node remembers stamps and deletions for others.
-func (r *member) isWitness(id placement.NodeID) bool {
-	return r.cluster.Supports(id, protocol.Witnesses)
 }
 
 // repairing is cluster.Options.Repairing.

@@ -9,7 +9,6 @@ import (
 
 	"github.com/prometheus/prometheus/promql"
 
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/ingest/merge"
@@ -27,7 +26,7 @@ func (s *stack) openMerger(*scope) error {
 		Expires: s.pushExpires(),
 		Store:   s.feedStore(), Import: s.imports.Import,
 		Correct: func(ctx context.Context, _ series.Span, encoded []byte) error { return s.db.Correct(ctx, 0, encoded) },
-		State:   s.states.merge, Propose: s.peers.Propose, Supported: s.gate(protocol.Sites), Logger: s.logger,
+		State:   s.states.merge, Propose: s.peers.Propose, Logger: s.logger,
 	}
 	if s.member != nil {
 		opts.Correct = s.member.correctSamples

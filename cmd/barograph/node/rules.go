@@ -11,7 +11,6 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cmd/barograph/audit"
 	"github.com/barograph-db/barograph/querier/leaf"
 	"github.com/barograph-db/barograph/ruler"
@@ -51,15 +50,13 @@ func (s *stack) openRules(*scope) (err error) {
 		ExternalURL: s.external, Resend: time.Duration(c.ResendDelay), CatchUp: time.Duration(c.CatchUp),
 		Grace: time.Duration(c.Grace), GraceIsLimit: c.GraceGiven,
 		Concurrency: c.MaxConcurrentEvals, Timeout: time.Duration(s.options.Query.Timeout),
-		SlashesSupported: s.gate(protocol.NamespaceSlashes),
-		Takeover:         s.takeover(), MergedUntil: s.mergedUntil, Clock: s.clock, Logger: s.logger, Registerer: s.registry,
+		Takeover: s.takeover(), MergedUntil: s.mergedUntil, Clock: s.clock, Logger: s.logger, Registerer: s.registry,
 	}
 	if s.duties.Pairs {
 		opts.OtherSite = func() ruler.OtherSite { return ruler.OtherSite(s.site.Load().Coverage()) }
 	}
 	if s.member != nil {
-		publishes := func(id placement.NodeID) bool { return s.member.cluster.Supports(id, protocol.RuleFileVotes) }
-		opts.Rollout = rollout.Gossip{Peers: s.peers, Publishes: publishes}
+		opts.Rollout = rollout.Gossip{Peers: s.peers}
 		opts.Writable = func() bool { return s.fitness.Writable(s.peers) }
 		if r.former, err = s.formerStates(s.peers.Self()); err != nil {
 			return err
@@ -89,17 +86,6 @@ func (s *stack) awaitsSamples(at int64) bool {
 // forgetAlerts is called on a site that has become a standby, whose alerts the other site continues. It is idempotent.
 func (s *stack) forgetAlerts(ctx context.Context) error {
 	return errors.Join(s.ruling.Load().ForgetAlerts(ctx), s.alertingState().Unconfirm(ctx))
-}
-
-// ledgerVersion returns the newest version of the ledger that all nodes can read.
-func ledgerVersion(c peers.Peers) int {
-	switch {
-	case c.AllSupport(protocol.RuleOwners):
-		return ledger.OwnersVersion
-	case c.AllSupport(protocol.RuleOutages):
-		return ledger.OutagesVersion
-	}
-	return ledger.FirstVersion
 }
 
 // runRules evaluates rules and sends alerts. Alerts that were committed before the shutdown are still sent.

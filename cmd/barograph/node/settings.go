@@ -1,7 +1,6 @@
 package node
 
 import (
-	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cluster/vote"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 )
@@ -9,7 +8,7 @@ import (
 // openSettings publishes the settings that all nodes should share, now and after each reload.
 func (s *stack) openSettings(*scope) error {
 	if s.member == nil {
-		s.settings = vote.NewBoard(s.standalone, func(placement.NodeID) bool { return true })
+		s.settings = vote.NewBoard(s.standalone)
 		return nil
 	}
 

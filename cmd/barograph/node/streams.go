@@ -7,7 +7,6 @@ import (
 	"sync"
 
 	"github.com/barograph-db/barograph/cluster/placement"
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/ingest/outbox"
 	"github.com/barograph-db/barograph/ingest/router"
 	"github.com/barograph-db/barograph/ingest/stream"
@@ -56,7 +55,7 @@ func (r *member) startPeer(ctx context.Context, n placement.Node) *peer {
 	} else {
 		other.sender = r.senders.New(n.ID, n.Name, r.opener(n.ID))
 		to.Refs, to.Send = r.router.Refs, func(f *frame.Frame, done func([]frame.Rejected, error)) error {
-			f.Hint = r.cluster.AllSupport(protocol.MarkedHints) // Nodes of earlier releases do not know the mark.
+			f.Hint = true
 			return other.sender.Send(f, done)
 		}
 		sending.Go(func() {

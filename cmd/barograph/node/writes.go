@@ -176,8 +176,6 @@ func (s *stack) openOTLP(*scope) error {
 	h := otlp.New(s.clients, s.intake, otlp.Options{
 		Lookback:          time.Duration(s.options.Query.LookbackDelta),
 		TypeAndUnitLabels: s.cfg.Feature("type-and-unit-labels"),
-		Deltas:            s.gate(protocol.Deltas),
-		ZeroThresholds:    s.gate(protocol.ZeroThresholds),
 		Logger:            s.logger,
 		Registerer:        s.registry,
 	})

@@ -12,7 +12,6 @@ import (
 // The problems of notifications.
 const (
 	alertmanagerConfig  = "alertmanager-config"
-	alertmanagerWaits   = "alertmanager-waits"
 	alertmanagerDiffers = "alertmanager-differs"
 	receiverFails       = "receiver-fails"
 	receiverBacklog     = "receiver-backlog"
@@ -39,9 +38,6 @@ func notificationConditions(c *nodeState) (all []cluster.HealthCondition) {
 		}
 		why := strings.TrimPrefix(s.ConfigErr.Error(), filepath.Dir(c.alertmanagerFile)+string(filepath.Separator))
 		add(alertmanagerConfig, c.process, c.alertmanagerFile+"\n"+kept+"\n"+why)
-	}
-	if s.Upgrading {
-		add(alertmanagerWaits, 0, "")
 	}
 	if s.Differs {
 		add(alertmanagerDiffers, 0, "")
@@ -77,13 +73,6 @@ func describeAlertmanagerConfig(_ *list, n *cluster.NodeStatus, s Condition) Pro
 		p.Text = fmt.Sprintf("%s uses its last valid configuration for Alertmanager, because the new one has an error: %s", n.Name, why)
 	}
 	return p
-}
-
-func describeAlertmanagerWaits(_ *list, n *cluster.NodeStatus, _ Condition) Problem {
-	return Problem{
-		Text: "The built-in Alertmanager of " + n.Name + " sends no notifications until all nodes have been upgraded.",
-		Mend: "Upgrade or remove the remaining nodes, including any that are down. Keep an outside Alertmanager until then.",
-	}
 }
 
 func describeAlertmanagerDiffers(_ *list, n *cluster.NodeStatus, _ Condition) Problem {

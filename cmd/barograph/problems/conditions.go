@@ -68,7 +68,6 @@ var describers = map[string]func(l *list, n *cluster.NodeStatus, s Condition) Pr
 
 	raftStateFailed:     describeRaftStateFailed,
 	alertmanagerConfig:  describeAlertmanagerConfig,
-	alertmanagerWaits:   describeAlertmanagerWaits,
 	alertmanagerDiffers: describeAlertmanagerDiffers,
 	receiverFails:       describeReceiverFails,
 	receiverBacklog:     describeReceiverBacklog,

@@ -155,7 +155,6 @@ var kinds = []kind{
 	{"alertmanager-fails", Critical, 0, 0},
 	{"alertmanager-none", Critical, 0, 0},
 	{alertmanagerConfig, Critical, 0, 0},
-	{alertmanagerWaits, Critical, soon, 0},
 	{receiverFails, Critical, 0, 0},
 	{receiverBacklog, Critical, 0, 0},
 	{alertsRefused, Critical, 0, 0},

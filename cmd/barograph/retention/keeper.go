@@ -14,7 +14,6 @@ import (
 	"github.com/barograph-db/barograph/cluster/durable"
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/expiry"
@@ -117,7 +116,7 @@ func (k *Keeper) step(ctx context.Context) (err error) {
 	if r.Announced == r.History.Current().Number {
 		err = errors.Join(err, k.opts.Store.Expire(ctx, r.History))
 	}
-	if len(own.Rules) == 0 && r.Serial == 0 || !peers.IsLeader(k.opts.Peers) || !k.opts.Peers.AllSupport(protocol.RetentionRules) {
+	if len(own.Rules) == 0 && r.Serial == 0 || !peers.IsLeader(k.opts.Peers) {
 		k.committed = time.Time{}
 		return err
 	}

@@ -15,7 +15,6 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/peers/peerstest"
 	"github.com/barograph-db/barograph/cluster/placement"
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/expiry"
@@ -183,11 +182,8 @@ func TestLongerRulesApplyAtOnce(t *testing.T) {
 
 func TestAllNodesMustAgree(t *testing.T) {
 	inWorld(t, func(w *world) {
-		w.cluster.SetVersion(protocol.RetentionRules - 1)
-		w.configure(keepDev(7))
-		require.Zero(w.t, w.state.record().Serial)
-		w.cluster.SetVersion(protocol.Current)
 		w.publishTheirs("another")
+		w.configure(keepDev(7))
 		w.pass(2 * expiry.Day)
 		require.Equal(w.t, []string{"b"}, w.Status().Differing)
 		require.Nil(w.t, w.Status().Pending)

@@ -12,7 +12,6 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/ingest/feed/backup/archive"
 	"github.com/barograph-db/barograph/ingest/feed/backup/bucket"
@@ -348,18 +347,10 @@ func TestLostObjectsAreUploadedAgain(t *testing.T) {
 	}
 }
 
-func TestOlderNodesAndNewDestination(t *testing.T) {
+func TestNewDestination(t *testing.T) {
 	inWorld(t, 1, func(w *world) {
 		w.history(days, time.Hour)
-		w.peers.SetVersion(protocol.Backups - 1)
 		w.startAll()
-		time.Sleep(time.Hour)
-		require.Zero(w.t, w.state.Cursor().Number, "older nodes can't apply the command")
-		require.Equal(w.t, errOlderNodes.Error(), w.nodes[0].backup.LastError())
-		s, _ := w.nodes[0].backup.status()
-		require.Equal(w.t, time.Hour, s.age)
-
-		w.peers.SetVersion(protocol.Current)
 		time.Sleep(time.Minute)
 		w.requireCurrent()
 

@@ -8,7 +8,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/barograph-db/barograph/cluster/peers"
-	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cluster/vote"
 	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/ingest/feed"
@@ -71,7 +70,7 @@ type Options struct {
 // EnsureDefaults replaces zero values.
 func (o *Options) EnsureDefaults() {
 	if o.Board == nil {
-		o.Board = vote.NewBoard(o.Peers, func(placement.NodeID) bool { return true })
+		o.Board = vote.NewBoard(o.Peers)
 	}
 	if o.Now == nil {
 		o.Now = time.Now

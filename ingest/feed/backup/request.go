@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/peers"
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/storage/coverage"
 )
 
@@ -115,8 +114,6 @@ func (b *Backup) askWriter(ctx context.Context, r Request) (s Summary, err error
 	leader, ok := p.Leader()
 	writer := b.election().writer(leader)
 	switch {
-	case !p.AllSupport(protocol.Backups):
-		return s, errOlderNodes
 	case !ok:
 		return s, errNoLeader
 	case writer == p.Self():

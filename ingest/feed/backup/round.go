@@ -13,7 +13,6 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/ingest/feed/backup/archive"
 	"github.com/barograph-db/barograph/storage/backoff"
@@ -195,10 +194,8 @@ func (s *session) run(ctx context.Context, j job, budget time.Duration) (o outco
 	p := s.opts.Peers
 	deletions, deleted := s.deletions()
 	deletions = merged(s.catalog.Deletions, deletions)
-	// Nodes of an older release would take every deleted sample for a lost one.
-	alone := j.replace && len(deletions) > 0 && !p.AllSupport(protocol.NumberedBackups)
 	tasks := s.contents.assign(j, workers{
-		placement: p.Placement(), self: p.Self(), usable: func(id placement.NodeID) bool { return p.Alive(id) && !s.failed[id] && !alone },
+		placement: p.Placement(), self: p.Self(), usable: func(id placement.NodeID) bool { return p.Alive(id) && !s.failed[id] },
 	})
 	cal := s.calendar()
 	for id, t := range tasks {

@@ -22,7 +22,6 @@ import (
 )
 
 var (
-	errOlderNodes = errors.New("backups begin when all nodes run release 0.3.0 or later; some run an older one, or have not been seen since the start")
 	// errDeposed marks errors after which another node may be writing the backup.
 	errDeposed = errors.New("this node could not confirm that it writes the backup")
 	// errVanished marks errors that last until the bucket is repaired, or the operator starts over.
@@ -80,9 +79,6 @@ func (b *Backup) open(ctx context.Context, d *destination, startOver bool) (*ses
 	s := &session{
 		Backup: b, location: d.Bucket.String(), committed: b.opts.State.Cursor(), contents: contents{}, catalog: &catalog.Catalog{},
 		trusted: map[string]bool{}, unshared: map[placement.NodeID]bool{}, failed: map[placement.NodeID]bool{},
-	}
-	if !b.opts.Peers.AllSupport(protocol.Backups) {
-		return nil, errOlderNodes
 	}
 	if d.err != nil {
 		return nil, d.err

@@ -7,7 +7,6 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/durable"
 	"github.com/barograph-db/barograph/cluster/placement"
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/storage/backoff"
 )
@@ -19,7 +18,7 @@ const carryTimeout = 10 * time.Second
 // retries, and returns false if ctx has ended first.
 func (s *Sender) Carry(ctx context.Context, former *Progress) bool {
 	next := feed.Checkpointed{Cursor: feed.Cursor{Number: 1}, Checkpoint: inCluster(former.Cursor(), s.opts.Peers.Self())}
-	for len(next.Checkpoint) > 0 && s.opts.State.Cursor().Number == 0 && s.opts.Peers.AllSupport(protocol.RemoteWrite) {
+	for len(next.Checkpoint) > 0 && s.opts.State.Cursor().Number == 0 {
 		attempt, cancel := context.WithTimeout(ctx, carryTimeout)
 		err := s.opts.State.Commit(attempt, s.opts.Peers.Propose, next)
 		cancel()

@@ -3,7 +3,6 @@ package sender
 import (
 	"encoding/json"
 	"maps"
-	"math"
 	"time"
 
 	"github.com/barograph-db/barograph/ingest/feed"
@@ -56,10 +55,6 @@ type queue struct {
 	Backlog feed.Backlog `json:"backlog,omitempty"`
 	// Sent is the newest timestamp that may have been sent.
 	Sent int64 `json:"sent"`
-	// Sending is the range of the task in flight, and Interrupted that of the last tasks that did not finish. Both serve
-	// only the workers of release 0.4.0 and earlier.
-	Sending     *series.Span `json:"sending,omitempty"`
-	Interrupted *series.Span `json:"interrupted,omitempty"`
 	// CaughtUp is the last time at which nothing was due.
 	CaughtUp int64 `json:"caught_up"`
 	// Expired is the time before which due times have been reported as lost, although they are within the retention.
@@ -154,22 +149,9 @@ func (q queue) with(due feed.Backlog) queue {
 	return q
 }
 
-// interrupt records that the task in flight did not finish.
-func (q queue) interrupt() queue {
-	if q.Sending == nil {
-		return q
-	}
-	s := *q.Sending
-	if before := q.Interrupted; before != nil && before.Overlaps(s) {
-		s = series.Span{Mint: min(s.Mint, before.Mint), Maxt: max(s.Maxt, before.Maxt)}
-	}
-	q.Sending, q.Interrupted = nil, &s
-	return q
-}
-
 // begin plans the next task, without the partitions in skip. It returns false if nothing else is due.
 func (q queue) begin(skip feed.Partitions, now int64) (_ queue, t task, ok bool) {
-	t = task{Start: q.Start, Sent: q.Sent, Unsent: math.MaxInt64, Interrupted: q.Interrupted}
+	t = task{Start: q.Start, Sent: q.Sent}
 	for _, r := range q.Backlog {
 		parts := r.Partitions().Without(skip)
 		if parts.Empty() {
@@ -181,14 +163,11 @@ func (q queue) begin(skip feed.Partitions, now int64) (_ queue, t task, ok bool)
 			break
 		}
 		t.Maxt, t.Partitions = min(r.Maxt, t.Mint+maxRange-1), t.Partitions.With(parts)
-		if !r.Changed.Without(skip).Empty() {
-			t.Unsent = min(t.Unsent, r.Mint)
-		}
 	}
 	if ok {
 		t.Settled = q.settled(series.Span{Mint: t.Mint, Maxt: min(t.Maxt+maxGap, q.Sent)})
 		// A range may reach far into the future, where there is hardly ever a sample.
-		q.Sending, q.Sent = new(t.Span), max(q.Sent, min(t.Maxt, now+minute))
+		q.Sent = max(q.Sent, min(t.Maxt, now+minute))
 	}
 	return q, t, ok
 }

@@ -74,8 +74,8 @@ func (s *Sender) lead(ctx context.Context, committed func()) error {
 	if p := l.promotion; p != nil && p.At != l.saved.Promoted { // The other site has taken over these queues since.
 		l.saved = checkpoint{Queues: map[string]queue{}}
 	}
-	for key, q := range l.saved.Queues {
-		l.saved.Queues[key], l.lanes[key] = q.interrupt(), newLane()
+	for key := range l.saved.Queues {
+		l.lanes[key] = newLane()
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer l.running.Wait()
@@ -305,9 +305,6 @@ func (l *leader) finish(o outcome) {
 	}
 	q := l.saved.Queues[o.task.Key]
 	q.Backlog = q.Backlog.Without(feed.TimeRange{Span: o.task.Span, Partitions: done})
-	if len(failed) > 0 || !done.Empty() && done != o.task.Partitions { // The receiver may have only some series of each timestamp.
-		q = q.interrupt()
-	}
 	if len(failed) > 0 {
 		for _, id := range failed {
 			lane.avoided[id] = time.Now().Add(avoidTimeout)
@@ -316,7 +313,6 @@ func (l *leader) finish(o outcome) {
 			lane.skip = feed.AllPartitions()
 		}
 	}
-	q.Sending = nil
 	l.saved.Queues[o.task.Key] = q.with(lane.meanwhile)
 	lane.cancel, lane.meanwhile = nil, nil
 }

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/peers"
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/ingest/feed/sender/client"
 )
@@ -186,7 +185,7 @@ func (s *Sender) hasWork() bool {
 }
 
 func (s *Sender) leads() bool {
-	return peers.IsLeader(s.opts.Peers) && s.opts.Peers.Placement() != nil && s.opts.Peers.AllSupport(protocol.RemoteWrite) && !s.opts.Secondary()
+	return peers.IsLeader(s.opts.Peers) && s.opts.Peers.Placement() != nil && !s.opts.Secondary()
 }
 
 // memories returns the memory of each destination by its key.

@@ -10,7 +10,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
@@ -342,15 +341,10 @@ func TestTooManyEntries(t *testing.T) {
 func TestLeaderWithoutTheDestination(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		w := newWorld(t, 3)
-		w.cluster.SetVersion(protocol.RemoteWrite - 1)
 		w.nodes[1].start(oneDestination)
 		w.nodes[2].start("[]")
 		w.nodes[0].start("[]")
 		w.scrape(20, 5*time.Second, time.Minute)
-		require.Equal(t, "sending begins when all nodes have been upgraded", w.nodes[1].status().Error)
-		require.Zero(t, w.state.Cursor().Number)
-
-		w.cluster.SetVersion(protocol.Current)
 		w.requireAll()
 		w.nodes[1].kill()
 		w.scrape(20, 5*time.Second, unlistedTimeout/2)

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/peers"
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/ingest/feed/sender/client"
 )
 
@@ -14,7 +13,7 @@ type State string
 
 // The states of a destination.
 const (
-	// Waiting means that sending has not begun, for example because some nodes run an earlier release.
+	// Waiting means that sending has not begun.
 	Waiting State = "waiting"
 	Sending State = "sending"
 	// Failing means that some node could not send or read its samples. They stay due.
@@ -58,9 +57,7 @@ func (s *Sender) Status() []Status {
 			status.State, status.Error = Unusable, client.ErrOwnCluster.Error()
 		case !begun:
 			status.State, status.Lag = Waiting, time.Duration(max(now-d.since, 0))*time.Millisecond
-			if status.Error = "the leader has not begun to send"; !s.opts.Peers.AllSupport(protocol.RemoteWrite) {
-				status.Error = "sending begins when all nodes have been upgraded"
-			}
+			status.Error = "the leader has not begun to send"
 		default:
 			status.State, status.Lag = Sending, q.lag(saved.At, now)
 			s.explain(status, listed[d.key])

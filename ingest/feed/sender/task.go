@@ -28,13 +28,9 @@ type task struct {
 	// Stamps identify the last report of writes. No earlier time of these partitions was due then.
 	Stamps feed.Stamps `json:"stamps"`
 
-	// Start, Sent and Interrupted are those of the queue before this task.
-	Start       int64        `json:"start"`
-	Sent        int64        `json:"sent"`
-	Interrupted *series.Span `json:"interrupted,omitempty"`
-	// Unsent is the first time that is known to have been written to since it was sent. Only nodes of release 0.4.0 and
-	// earlier use it, and Interrupted.
-	Unsent int64 `json:"unsent"`
+	// Start and Sent are those of the queue before this task.
+	Start int64 `json:"start"`
+	Sent  int64 `json:"sent"`
 	// Settled has the times within and shortly after the range that have been sent, and were not due again at Stamps.
 	Settled []series.Span `json:"settled,omitempty"`
 	// Future is that of the checkpoint.

@@ -15,7 +15,6 @@ func TestCatchUp(t *testing.T) {
 		bubble.Test(t, func(t *testing.T) {
 			leader, follower := NewState(), NewState()
 			l := New(Options{
-				ReadByAll: func() bool { return true },
 				Propose: func(_ context.Context, command []byte) ([]byte, error) {
 					time.Sleep(time.Millisecond) // So the follower applies the commands in their order.
 					time.AfterFunc(lag, func() { follower.Apply(command) })

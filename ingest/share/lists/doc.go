@@ -9,8 +9,5 @@
 // series plus the labels that all of them share: about 1 KB for 100 series. Their total is limited, since each node has
 // them in memory and in Raft's snapshots.
 //
-// The State was added in version 4 of the protocol between nodes. Nothing is proposed before all nodes support that version,
-// and until then snapshots don't contain it: an older node that read it would leave the Raft group.
-//
 // All methods are safe for concurrent use. docs/formats/push.md defines the encoding.
 package lists

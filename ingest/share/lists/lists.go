@@ -18,22 +18,14 @@ const (
 
 // Errors of Put and Replace.
 var (
-	// ErrFull is returned if all lists together would exceed Lists.MaxBytes.
+	// ErrFull is returned if all lists together would exceed RaisedMaxBytes.
 	ErrFull = errors.New("the series lists of all pushed groups have reached the limit of a cluster; delete unused groups")
 	// ErrChanged is returned by Replace if the group has another list than the caller knows.
 	ErrChanged = errors.New("another node has changed the series of this group")
-	// ErrOlder is returned if some node may not support the State.
-	ErrOlder = errors.New("some nodes may run a release that does not support pushes: upgrade all nodes, start those that are down, and remove those that are gone for good")
 )
 
-// Options of Lists. All but IsRaised and Compares are required.
+// Options of Lists.
 type Options struct {
-	// ReadByAll reports whether all nodes support the State.
-	ReadByAll func() bool
-	// IsRaised reports whether all nodes support RaisedMaxBytes.
-	IsRaised func() bool
-	// Compares reports whether all nodes support conditions. They then support RaisedMaxBytes too.
-	Compares func() bool
 	// Propose applies a command to the State on all nodes, and returns the result of Apply.
 	Propose func(ctx context.Context, command []byte) (result []byte, err error)
 }
@@ -62,27 +54,6 @@ type round struct {
 // New returns Lists.
 func New(opts Options) *Lists { return &Lists{opts: opts, turn: make(chan struct{}, 1)} }
 
-// MaxBytes returns the current limit on the size of all lists.
-func (l *Lists) MaxBytes() int {
-	if l.commandVersion() >= raisedVersion {
-		return RaisedMaxBytes
-	}
-	return MaxBytes
-}
-
-// Compares reports whether Replace checks the old list. Otherwise it is Put.
-func (l *Lists) Compares() bool { return l.opts.Compares != nil && l.opts.Compares() }
-
-func (l *Lists) commandVersion() byte {
-	if l.Compares() {
-		return comparingVersion
-	}
-	if l.opts.IsRaised != nil && l.opts.IsRaised() {
-		return raisedVersion
-	}
-	return version
-}
-
 // Put replaces the list of a group; an empty one removes the group. When it returns without an error a quorum has it on
 // disk. After an error the change may have been applied, but it will not be applied later.
 func (l *Lists) Put(ctx context.Context, group string, list []byte) error {
@@ -96,11 +67,8 @@ func (l *Lists) Replace(ctx context.Context, group string, list []byte, old uint
 }
 
 func (l *Lists) put(ctx context.Context, e entry, c condition) error {
-	switch {
-	case e.group == "":
+	if e.group == "" {
 		return errFormat
-	case !l.opts.ReadByAll():
-		return ErrOlder
 	}
 	r, i := l.join(e, c)
 	select {
@@ -156,10 +124,9 @@ func (l *Lists) propose(ctx context.Context) {
 	entries := slices.DeleteFunc(slices.Clone(r.entries), func(e entry) bool { return e.group == "" })
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), proposeTime)
 	defer cancel()
-	commandVersion := l.commandVersion()
-	command := appendEntries(make([]byte, 0, r.bytes+16), commandVersion, len(entries), slices.Values(entries))
+	command := appendEntries(make([]byte, 0, r.bytes+16), comparingVersion, len(entries), slices.Values(entries))
 	for i, e := range r.entries {
-		if commandVersion == comparingVersion && e.group != "" {
+		if e.group != "" {
 			command = r.conditions[i].append(command)
 		}
 	}

@@ -161,7 +161,7 @@ func FuzzApply(f *testing.F) {
 func TestPutsShareCommands(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s, commands := NewState(), 0
-		l := New(Options{ReadByAll: func() bool { return true }, Propose: func(_ context.Context, c []byte) ([]byte, error) {
+		l := New(Options{Propose: func(_ context.Context, c []byte) ([]byte, error) {
 			commands++
 			time.Sleep(20 * time.Millisecond)
 			return s.Apply(c), nil
@@ -181,18 +181,16 @@ func TestPutsShareCommands(t *testing.T) {
 
 func TestPutFails(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		s, older := NewState(), true
+		s := NewState()
 		lost := errors.New("no quorum")
 		var fails error
-		l := New(Options{ReadByAll: func() bool { return !older }, Propose: func(ctx context.Context, c []byte) ([]byte, error) {
+		l := New(Options{Propose: func(ctx context.Context, c []byte) ([]byte, error) {
 			if fails != nil {
 				<-ctx.Done()
 				return nil, fails
 			}
 			return s.Apply(c), nil
 		}})
-		require.ErrorIs(t, l.Put(t.Context(), "a", []byte("1")), ErrOlder)
-		older = false
 		require.NoError(t, l.Put(t.Context(), "a", []byte("1")))
 		fails = lost
 		var waits sync.WaitGroup
@@ -205,66 +203,42 @@ func TestPutFails(t *testing.T) {
 		fails = nil
 		require.NoError(t, l.Put(t.Context(), "b", []byte("1")))
 		require.Equal(t, "1", string(s.Get("a"))) // A withdrawn change is not applied later.
-		require.ErrorIs(t, l.Put(t.Context(), "c", make([]byte, MaxBytes)), ErrFull)
+		require.ErrorIs(t, l.Put(t.Context(), "c", make([]byte, RaisedMaxBytes)), ErrFull)
 		require.ErrorContains(t, l.Put(t.Context(), "", nil), "are corrupt")
 	})
 }
 
-// A node that replays the log after the upgrade must refuse the same lists as the nodes that applied it before.
-func TestLimitRisesWithTheUpgrade(t *testing.T) {
+// A node that replays the log must refuse the same lists as the nodes that have applied it before.
+func TestCommandsKeepTheLimitOfTheirVersion(t *testing.T) {
 	testenv.NoRace(t)
-	var log [][]byte
-	finalized := false
 	s := NewState()
-	l := New(Options{
-		ReadByAll: func() bool { return true },
-		IsRaised:  func() bool { return finalized },
-		Propose: func(_ context.Context, c []byte) ([]byte, error) {
-			log = append(log, c)
-			return s.Apply(c), nil
-		},
-	})
-	fill := func(prefix string) (accepted int) {
+	fill := func(commandVersion byte) (accepted int) {
 		for ; ; accepted++ {
-			if err := l.Put(t.Context(), fmt.Sprint(prefix, accepted), make([]byte, 1<<20-100)); err != nil {
-				require.ErrorIs(t, err, ErrFull)
+			e := entry{fmt.Sprint(commandVersion, "/", accepted), make([]byte, 1<<20-100)}
+			if result := s.Apply(appendEntries(nil, commandVersion, 1, slices.Values([]entry{e}))); status(result[1]) != taken {
 				return accepted
 			}
 		}
 	}
+	require.Equal(t, 16, fill(version))
+	require.Equal(t, 16, fill(raisedVersion))
 
-	require.Equal(t, 16, fill("before"))
-	require.Equal(t, 16<<20, l.MaxBytes())
-	finalized = true
-	require.Equal(t, 16, fill("after"))
-	require.Equal(t, 32<<20, l.MaxBytes())
-
-	replayed := NewState()
-	for _, c := range log {
-		replayed.Apply(c)
-	}
-	snapshot, err := replayed.Snapshot()
+	snapshot, err := s.Snapshot()
 	require.NoError(t, err)
 	restored := NewState()
 	require.NoError(t, restored.Restore(snapshot))
 	require.True(t, maps.EqualFunc(maps.Collect(s.All()), maps.Collect(restored.All()), bytes.Equal))
 }
 
-func TestReplaceComparesOnceAllNodesCan(t *testing.T) {
-	s, compares := NewState(), false
+func TestReplaceCompares(t *testing.T) {
+	s := NewState()
 	var commands [][]byte
-	l := New(Options{
-		ReadByAll: func() bool { return true }, Compares: func() bool { return compares },
-		Propose: func(_ context.Context, command []byte) ([]byte, error) {
-			commands = append(commands, command)
-			return s.Apply(command), s.Reads(command)
-		},
-	})
+	l := New(Options{Propose: func(_ context.Context, command []byte) ([]byte, error) {
+		commands = append(commands, command)
+		return s.Apply(command), s.Reads(command)
+	}})
 	first, second := []byte("first"), []byte("second")
-	require.NoError(t, l.Replace(t.Context(), "a", first, 1234))
-	require.EqualValues(t, version, commands[0][0], "an earlier release must be able to read it")
-
-	compares = true
+	require.NoError(t, l.Put(t.Context(), "a", first))
 	require.ErrorIs(t, l.Replace(t.Context(), "a", second, 0), ErrChanged)
 	require.ErrorIs(t, l.Replace(t.Context(), "a", nil, Checksum(second)), ErrChanged)
 	require.Equal(t, first, s.Get("a"))
@@ -272,7 +246,6 @@ func TestReplaceComparesOnceAllNodesCan(t *testing.T) {
 	require.Equal(t, []byte{version, byte(taken)}, s.Apply(commands[len(commands)-1]), "a command may be proposed twice")
 	require.NoError(t, l.Put(t.Context(), "a", first))
 	require.Equal(t, first, s.Get("a"))
-	require.Equal(t, RaisedMaxBytes, l.MaxBytes())
 }
 
 func TestFixtureWithConditions(t *testing.T) {

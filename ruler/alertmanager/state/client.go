@@ -10,7 +10,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/storage/backoff"
 	"github.com/barograph-db/barograph/storage/wallclock"
 )
@@ -22,12 +21,8 @@ const (
 	importGrace = 15 * time.Minute
 )
 
-// ErrUpgrading is the error of a proposal while some nodes do not know this state.
-var ErrUpgrading = errors.New("the built-in Alertmanager starts when all nodes have been upgraded")
-
 // Group is the part of peers.Peers that changes the state.
 type Group interface {
-	AllSupport(version uint8) bool
 	Propose(ctx context.Context, state string, command []byte) (result []byte, err error)
 }
 
@@ -42,22 +37,12 @@ type Client struct {
 
 // Propose commits a command with the current time. After an error the command may still take effect.
 func (c Client) Propose(ctx context.Context, cmd Command) (Result, error) {
-	if !c.Group.AllSupport(protocol.Alertmanager) {
-		return Result{}, ErrUpgrading
-	}
-	cmd.Now = c.Clock.Now().UnixMilli()
-	if c.Group.AllSupport(protocol.FairBudgets) {
-		cmd.Version = fairVersion
-	}
+	cmd.Now, cmd.Version = c.Clock.Now().UnixMilli(), fairVersion
 	result, err := c.Group.Propose(ctx, Name, cmd.Encode())
 	if err != nil {
 		return Result{}, err
 	}
-	r, err := DecodeResult(result)
-	if r.Refusal == Full && cmd.Version != fairVersion {
-		r.Err += "; there is more room " + protocol.Finalize
-	}
-	return r, err
+	return DecodeResult(result)
 }
 
 // Export returns the encoded records of the state, by their keys.
@@ -72,17 +57,14 @@ func (s *State) Export() map[string][]byte {
 
 // Import adds the exported records that the state lacks. The result counts those that were skipped or refused.
 func (c Client) Import(ctx context.Context, exported map[string][]byte) (Result, error) {
-	if !c.Group.AllSupport(protocol.Alertmanager) {
-		return Result{Refusal: Invalid, Err: ErrUpgrading.Error(), Refused: len(exported)}, nil
-	}
 	return c.send(ctx, exported, func(some []Record) *Import { return &Import{Records: some} })
 }
 
 // Carry imports the state of a node that was standalone. It retries until that is done or ctx ends.
 func (c Client) Carry(ctx context.Context, former *State) (Result, error) {
 	for exported := former.Export(); ; {
-		r, err := c.send(ctx, exported, func(some []Record) *Import { return &Import{Records: some} })
-		if err == nil || errors.Is(err, ErrUpgrading) || !backoff.Sleep(ctx, time.Second) {
+		r, err := c.Import(ctx, exported)
+		if err == nil || !backoff.Sleep(ctx, time.Second) {
 			return r, err
 		}
 	}

@@ -22,7 +22,7 @@
 //
 // Each kind of record has a budget, of which owners may use a share (budget.go). Posted alerts and silences are refused beyond
 // it. A Step never is: copies and log entries that do not fit are left out and counted, and history gives way to newer history.
-// Once an upgrade to 0.5.0 is finalized, commands also keep a storm from crowding out the rest (fair.go).
+// Commands of the second version also keep a storm from crowding out the rest (fair.go).
 //
 // # Backups and standbys
 //

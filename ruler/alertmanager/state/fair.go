@@ -15,7 +15,7 @@ import (
 //   - The compiled patterns of silences have a budget of their own, since they take no room in a snapshot.
 //   - Failures take at most half of the history.
 //
-// Commands of the first version must keep their effect, because they are replayed, and because release 0.4.0 applies them too.
+// Commands of the first version must keep their effect, because they are replayed.
 
 const (
 	// SilenceTextBytes takes the place of SilenceBytes.

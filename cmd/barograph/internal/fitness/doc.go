@@ -16,8 +16,6 @@
 // can do without this one, and is undone when there are none left. An exit can't be undone, and an idle peer may not have noticed
 // its own stall yet. So before a node exits, it has its peers write to their disks.
 //
-// Nodes of earlier releases count as fit.
-//
 // # Independence of the disk
 //
 // The Monitor's loop must go on while the disk hangs. It therefore takes no lock that is held during I/O, and does not log, since

@@ -48,7 +48,7 @@ func probe(ctx context.Context, p peers.Peers) nodeSet {
 
 	proven := map[placement.NodeID]bool{}
 	for _, r := range responses {
-		proven[r.Node] = r.Err == nil || rpc.CodeOf(r.Err) == rpc.NotFound // Earlier releases lack the method.
+		proven[r.Node] = r.Err == nil
 	}
 	return func(id placement.NodeID) bool { return proven[id] }
 }

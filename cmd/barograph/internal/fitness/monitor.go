@@ -169,7 +169,7 @@ func (m *Monitor) exchange(c *Cluster, own State) (usable nodeSet) {
 	v := &view{own: own, unfit: map[placement.NodeID]State{}}
 	for _, e := range c.Peers.Published(gossipKey) {
 		saysUnfit := len(e.Value) > 0 && State(e.Value[0]) != Fit
-		if saysUnfit && e.Node != c.Peers.Self() && c.Peers.Alive(e.Node) && c.Reports(e.Node) {
+		if saysUnfit && e.Node != c.Peers.Self() && c.Peers.Alive(e.Node) {
 			v.unfit[e.Node] = State(e.Value[0])
 		}
 	}

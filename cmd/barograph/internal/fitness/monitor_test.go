@@ -36,9 +36,9 @@ type testNode struct {
 	rig   *rig
 	peers *peerstest.Node
 
-	full, hangs, rolledBack atomic.Bool // faults
-	syncTime                atomic.Int64
-	silent, exited          atomic.Bool // effects
+	full, hangs    atomic.Bool // faults
+	syncTime       atomic.Int64
+	silent, exited atomic.Bool // effects
 }
 
 func (n *testNode) Servers() (all []consensus.Server) {
@@ -82,9 +82,8 @@ func newRig(t *testing.T, replicas int, exitAfter time.Duration) *rig {
 		t.Cleanup(func() { require.NoError(t, disk.Close()) })
 
 		n.Monitor = NewMonitor(Options{Disk: disk, Dir: "/", Full: n.full.Load, ExitAfter: exitAfter, Exit: func(error) { n.exited.Store(true) }})
-		reports := func(id placement.NodeID) bool { return !r.nodes[indexOf(id)].rolledBack.Load() }
 		neverYields := func(links.Sparing) (bool, bool) { return false, false }
-		require.NoError(t, n.Join(Cluster{Peers: n.peers, Raft: n, Reports: reports, Yielding: neverYields}))
+		require.NoError(t, n.Join(Cluster{Peers: n.peers, Raft: n, Yielding: neverYields}))
 		r.nodes = append(r.nodes, n)
 	}
 
@@ -124,10 +123,6 @@ func TestFullDisk(t *testing.T) {
 		require.Equal(t, Recovering, sick.Own())
 		time.Sleep(2 * noticed)
 		require.True(t, second.Fit(sick.peers.Self()))
-
-		third.rolledBack.Store(true)
-		time.Sleep(noticed)
-		require.True(t, second.Fit(third.peers.Self()), "an earlier release can't retract what the node has published")
 	})
 }
 

@@ -9,7 +9,6 @@ import (
 	"github.com/barograph-db/barograph/cluster/consensus"
 	"github.com/barograph-db/barograph/cluster/links"
 	"github.com/barograph-db/barograph/cluster/peers"
-	"github.com/barograph-db/barograph/cluster/placement"
 )
 
 const (
@@ -40,8 +39,6 @@ type Cluster struct {
 	Raft  Raft
 	// Yielding is links.Monitor.Yielding.
 	Yielding func(links.Sparing) (yields, isFailing bool)
-	// Reports says whether the release of a node publishes its fitness. What a node published before a rollback remains in gossip.
-	Reports func(placement.NodeID) bool
 }
 
 // Raft is a node's member of the Raft group.

@@ -145,7 +145,7 @@ func (e *exchange) callWitnesses(ctx context.Context) (wait time.Duration) {
 	e.current.Incarnation = e.incarnation()
 	wait = resendInterval
 	for id, w := range e.byID {
-		if !e.opts.Peers.Alive(id) || !e.opts.Supports(id) {
+		if !e.opts.Peers.Alive(id) {
 			w.due, w.failures = time.Time{}, 0 // It is called as soon as it is back.
 			continue
 		}
@@ -214,8 +214,6 @@ func (e *exchange) heardEnough() bool {
 		case w.verified:
 			heard = true
 		case !e.opts.Peers.Alive(id):
-		case !e.opts.Supports(id): // It remembers nothing.
-			heard = true
 		case w.failures == 0:
 			return false
 		}

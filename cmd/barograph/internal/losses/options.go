@@ -8,7 +8,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/barograph-db/barograph/cluster/peers"
-	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cluster/repair"
 	"github.com/barograph-db/barograph/ingest/outbox"
 	"github.com/barograph-db/barograph/storage"
@@ -17,8 +16,6 @@ import (
 // Options of a Detector. All are required.
 type Options struct {
 	Peers peers.Peers
-	// Supports reports whether the release of a node can be a witness.
-	Supports func(placement.NodeID) bool
 	// IsNew is set if this node has just got its ID.
 	IsNew bool
 

@@ -115,7 +115,6 @@ func newActiveSite(t *testing.T, own, other *listStore, history series.Span) *Si
 			Lists: lists, State: &merge.State{}, Store: own.store(), Import: own.add, Logger: logger,
 			Describe:  func() merge.Profile { return merge.Profile{} },
 			Deletions: func() []catalog.Deletion { return nil },
-			Supported: func() bool { return true },
 		}),
 	})
 
