@@ -11,7 +11,6 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/durable"
 	"github.com/barograph-db/barograph/cluster/placement"
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -169,24 +168,20 @@ func (c *Cluster) saysPlacement(context.Context, rpc.Identity, []byte) ([]byte, 
 // fence. p must come from Placement. Follow saves the placement before it announces this. It must not be called
 // concurrently.
 func (c *Cluster) Follow(p *placement.Placement) error {
-	// The next placement may be months away, so the file gets its checksum without one.
-	followed, checked := c.cache.followed.Load(), c.AllSupport(protocol.StateChecksums)
-	lacksChecksum := checked && !c.cache.checked
-	if p.Epoch < followed || p.Epoch == followed && !lacksChecksum {
+	// The next placement may be months away, so an old file gets its checksum without one.
+	followed := c.cache.followed.Load()
+	if p.Epoch < followed || p.Epoch == followed && c.cache.checked {
 		return nil
 	}
 	if c.mayBeTooOld() { // At the next start, the checksum would prove the opposite.
 		return nil
 	}
 
-	data := agreed{c.latest().clusterID, p}.encode()
-	if checked {
-		data = withChecksum(data)
-	}
+	data := withChecksum(agreed{c.latest().clusterID, p}.encode())
 	if err := durable.Replace(c.opts.FS, c.placementPath(), data); err != nil {
 		return fmt.Errorf("save the placement: %w", err)
 	}
-	c.cache.checked = checked
+	c.cache.checked = true
 	c.cache.followed.Store(p.Epoch)
 	select {
 	case c.cache.changed <- struct{}{}:

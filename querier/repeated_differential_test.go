@@ -2,6 +2,7 @@ package querier_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -57,7 +58,6 @@ const (
 type repetition struct {
 	*workloadDifferential
 	clock   *setClock
-	mayFold atomic.Bool
 	service *service
 	known   []workloadSeries // each series with its first samples
 
@@ -134,9 +134,11 @@ func newRepetition(t *testing.T, seed uint64, nodes int) *repetition {
 	return r
 }
 
+// repetitionKept is the retention. It has a tier only during downsample, so that all nodes downsample at the same step.
+const repetitionKept = 400 * 24 * time.Hour
+
 func (r *repetition) openDB(opts storage.Options) *storage.DB {
-	opts.Clock, opts.MayFold = r.clock, r.mayFold.Load
-	opts.Retention, opts.Tiers = repetitionRaw, []storage.Tier{{Width: 5 * time.Minute, Retention: 400 * 24 * time.Hour}}
+	opts.Clock, opts.Retention = r.clock, repetitionKept
 	return runMemoryDB(r.t, opts)
 }
 
@@ -318,9 +320,10 @@ func (r *repetition) deleteSamples() {
 }
 
 func (r *repetition) downsample() {
-	r.mayFold.Store(true)
-	defer r.mayFold.Store(false)
-	r.eachDB((*storage.DB).Downsample)
+	r.eachDB(func(db *storage.DB, ctx context.Context) error {
+		tiered := storage.Retention{Raw: repetitionRaw, Tiers: []storage.Tier{{Width: 5 * time.Minute, Retention: repetitionKept}}}
+		return errors.Join(db.SetRetention(tiered), db.Downsample(ctx), db.SetRetention(storage.Retention{Raw: repetitionKept}))
+	})
 	r.downsampledTo = r.clock.millis.Load() - repetitionRaw.Milliseconds()
 }
 

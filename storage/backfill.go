@@ -331,7 +331,7 @@ func (b *backfill) collect(ctx context.Context, p period, s chunk.Series, own []
 	if s.Chunks, err = b.missing(s, own, comparison); err != nil {
 		return fmt.Errorf("compare samples of %s: %w", s.Labels, err)
 	}
-	if !b.keepRaw && b.db.MayPackStarts() {
+	if !b.keepRaw {
 		if s.Chunks, err = chunk.PackStarts(s.Chunks); err != nil {
 			return fmt.Errorf("encode chunks of %s: %w", s.Labels, err)
 		}

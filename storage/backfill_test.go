@@ -335,14 +335,6 @@ func TestBackfillStaysRaw(t *testing.T) {
 		requireSamples(t, floats(midnight, midnight+dayMillis, 30_000), samplesIn(t, db.chunks(t, named("other")), 0))
 		require.Equal(t, midnight+dayMillis, db.parts.snapshot()[len(db.tiers())-1].Meta().Part.Start, "the next day has a part of its own")
 	})
-	t.Run("while windows are forbidden", func(t *testing.T) {
-		opts := dueBy(december)
-		opts.MayFold = func() bool { return false }
-		db := run(t, vfs.NewMem(), opts)
-		db.backfill(t, encoded(t, named("m"), theirs, 0))
-		require.Equal(t, []keys.Tier{keys.Raw}, db.tiers())
-		require.Zero(t, db.maintenance.format&withWindows)
-	})
 }
 
 // Windows fill the time around and between the node's own samples, which keep their resolution.

@@ -17,9 +17,9 @@ const (
 	maxNarrowShards = 64
 )
 
-// flushBandBits returns block.Meta.BandBits for a flush. It is 0 while the store has to keep the order of release 0.6.0.
+// flushBandBits returns block.Meta.BandBits for a flush. A store with few shards has no bands.
 func (db *DB) flushBandBits() uint8 {
-	if db.ShardBits() < DefaultShardBits || db.opts.MayUseBands != nil && !db.opts.MayUseBands() {
+	if db.ShardBits() < DefaultShardBits {
 		return 0
 	}
 	return narrowBandBits

@@ -25,24 +25,26 @@ import (
 // bandedStore is a DB with series of several metrics in all shards, beside a model of its samples.
 type bandedStore struct {
 	*running
-	t         *testing.T
-	finalized atomic.Bool
-	labels    []series.Labels
-	model     map[string]written
-	now       int64
+	t      *testing.T
+	labels []series.Labels
+	model  map[string]written
+	now    int64
 }
 
+// newBandedStore opens a disk from oldDisk(t, "no-bands"), whose sealed part has two samples of each series.
 func newBandedStore(t *testing.T, fs vfs.FS) *bandedStore {
 	s := &bandedStore{t: t, model: map[string]written{}, now: floor(longAgo, dayMillis)}
 	for i := range 600 {
 		s.labels = append(s.labels, series.FromStrings("__name__", fmt.Sprint("m", i%5), "i", fmt.Sprint(i)))
 	}
+	s.nextSamples(nil)
+	s.nextSamples(nil)
 	s.open(fs)
 	return s
 }
 
 func (s *bandedStore) open(fs vfs.FS) {
-	s.running = run(s.t, fs, Options{Retention: century, MayUseBands: s.finalized.Load})
+	s.running = run(s.t, fs, Options{Retention: century})
 }
 
 // nextSamples adds a sample to the model for each series of some shards, and returns them.
@@ -139,13 +141,8 @@ func shardRange(first, count int) *series.ShardSet {
 	return set
 }
 
-func TestBandsBeginAfterFinalizing(t *testing.T) {
-	s := newBandedStore(t, vfs.NewMem())
-	s.flush()
-	s.receive(nil)
-	require.NoError(t, s.Seal(t.Context()))
-
-	s.finalized.Store(true)
+func TestBandsBeginWithTheNextPart(t *testing.T) {
+	s := newBandedStore(t, oldDisk(t, "no-bands"))
 	maintain(s.DB, s.now+2*dayMillis)
 	require.Equal(t, []int{1}, s.widths(), "nothing is rewritten for its order")
 	require.Zero(t, s.maintenance.format&withBands)
@@ -172,10 +169,8 @@ func TestShardsOfBandsComeAndGo(t *testing.T) {
 	}
 	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			r, disk := rand.New(rand.NewPCG(seed, 5)), crashfs.New()
+			r, disk := rand.New(rand.NewPCG(seed, 5)), oldDisk(t, "no-bands")
 			s := newBandedStore(t, disk)
-			s.flush()
-			s.finalized.Store(true)
 
 			var moved *series.ShardSet
 			for range 25 {
@@ -206,7 +201,7 @@ func TestShardsOfBandsComeAndGo(t *testing.T) {
 // Whenever the power fails, the samples are whole, and a part in bands never exists without the mark that keeps 0.6.0 out.
 func TestPowerFailsWhileBandsBegin(t *testing.T) {
 	testenv.NoRace(t)
-	disk, crashes := crashfs.New(), make(chan *crashfs.Disk, 1000)
+	disk, crashes := oldDisk(t, "no-bands"), make(chan *crashfs.Disk, 1000)
 	var recording atomic.Bool
 	s := newBandedStore(t, errorfs.Wrap(disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
 		if recording.Load() && strings.Contains(op.Path, storeDir) && (op.Kind == errorfs.OpFileSync || op.Kind == errorfs.OpFileSyncData) {
@@ -214,9 +209,7 @@ func TestPowerFailsWhileBandsBegin(t *testing.T) {
 		}
 		return nil
 	})))
-	s.flush()
 	s.dropShards(shardRange(int(s.labels[0].Fingerprint().Shard(DefaultShardBits)), 1))
-	s.finalized.Store(true)
 	s.write()
 
 	recording.Store(true)

@@ -62,10 +62,9 @@ func (db *DB) build(ctx context.Context, f *head.Flush, m flushCursor, width uin
 		FlushedSegment: m.segment,
 	}}
 	db.maintenance.nextSeq++
-	packStarts := db.MayPackStarts()
 	for range encodingWorkers(db.head.Active(), runtime.GOMAXPROCS(0)) {
 		b.recoders = append(b.recoders, &recoder{
-			slot: db.opts.Slot.Milliseconds(), packStarts: packStarts, interrupted: b.interrupted, unprocessed: db.reportUnprocessed,
+			slot: db.opts.Slot.Milliseconds(), interrupted: b.interrupted, unprocessed: db.reportUnprocessed,
 		})
 	}
 
@@ -155,9 +154,7 @@ func discard(builders []*block.Builder) {
 // newBuilder returns the builder of a part that is imported or rewritten.
 func (db *DB) newBuilder(m block.Meta) *block.Builder {
 	b := block.NewBuilder(db.opts.FS, db.path(buildDir), db.store, m)
-	if db.opts.MaySummarize == nil || db.opts.MaySummarize() {
-		b.Summarize()
-	}
+	b.Summarize()
 	return b
 }
 
@@ -220,7 +217,7 @@ func (db *DB) ingestBuilt(ctx context.Context, built builtParts) error {
 	}
 	// Release 0.6.0 would take the header of a part with bands for a corrupt one, and misread widened histograms.
 	isNew := func(p *part) bool {
-		return p.Meta().BandBits > 0 || p.Meta().Part.Tier != keys.Raw && db.mayWidenHistograms()
+		return p.Meta().BandBits > 0 || p.Meta().Part.Tier != keys.Raw
 	}
 	if slices.ContainsFunc(built.parts, isNew) {
 		if err := db.mark(withBands); err != nil {

@@ -48,13 +48,11 @@ type disk struct {
 }
 
 func (d *disk) open(t *testing.T) *randomly {
-	useBands := d.r.IntN(3) > 0 // So merges get parts of all widths.
 	return &randomly{
 		disk: d, forgets: strings.Contains(t.Name(), "random"),
 		running: run(t, d.fs, Options{
 			Retention: century, WALSegmentBytes: 16 << 10, CheckpointBytes: 64 << 10, ClosedBytes: 1 << d.r.IntN(26),
 			SeriesBytes: d.r.Int64N(2), // With 1, chunks close early.
-			MayUseBands: func() bool { return useBands },
 			Events:      Events{Background: func(what string, err error) { t.Errorf("%s: %v", what, err) }},
 		}),
 	}

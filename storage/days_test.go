@@ -140,18 +140,10 @@ func TestMergeToWiderWindowsCopiesNothing(t *testing.T) {
 }
 
 func TestPackStartsDownsamplesSeriesOfAMergedMonth(t *testing.T) {
-	allowed := false
-	db := run(t, vfs.NewMem(), Options{Tiers: fiveMinutes(century), MayPackStarts: func() bool { return allowed }}).DB
-	var b chunk.Builder
-	for at := midnight; at < midnight+2*dayMillis; at += time.Minute.Milliseconds() {
-		require.NoError(t, b.Append(series.Sample{ST: midnight - 1, T: at, V: 1}))
-	}
-	ls := series.Labels(key("0"))
-	_, err := db.Backfill(t.Context(), []chunk.Series{{Fingerprint: ls.Fingerprint(), Labels: ls, Chunks: b.Close(nil)}}, nil)
-	require.NoError(t, err)
+	// The series has a sample in each minute of two days, with a start timestamp.
+	db := run(t, oldDisk(t, "unpacked-starts"), Options{Tiers: fiveMinutes(century)}).DB
 	require.Zero(t, selectByDays(t, db, "0").width)
 
-	allowed = true
 	require.NoError(t, db.PackStarts(t.Context()))
 	require.Equal(t, selected{dayMillis, 2 * samplesPerDay}, selectByDays(t, db, "0"))
 }

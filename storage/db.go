@@ -99,10 +99,8 @@ type DB struct {
 	mixedWidths atomic.Bool
 	// hasDoubtfulManifest says that Open has found a manifest that may have been cut short.
 	hasDoubtfulManifest bool
-	// markedStarts says that the format has withStarts.
-	markedStarts atomic.Bool
-	interrupting atomic.Bool // see Interrupt
-	closed       atomic.Bool
+	interrupting        atomic.Bool // see Interrupt
+	closed              atomic.Bool
 	// reading is read-locked while parts are read, and locked by Close.
 	reading sync.RWMutex
 
@@ -458,7 +456,6 @@ func (db *DB) release() error {
 			db.recordCleanStop()
 		}
 		errs = append(errs, err)
-		db.saveWrites()
 	}
 	if db.head != nil {
 		db.head.Close()

@@ -37,7 +37,7 @@ func (db *DB) Digests(ctx context.Context, q DigestQuery) ([]series.Digest, erro
 	if q.Shards == nil || q.Slot <= 0 || q.Maxt-q.Mint < 0 && q.Mint <= q.Maxt {
 		return nil, errors.New("a digest query needs shards, a slot and a time range")
 	}
-	d := digesting{query: q, slots: q.Slots(), widens: db.mayWidenHistograms()}
+	d := digesting{query: q, slots: q.Slots()}
 	place := 0
 	d.place = make([]int32, 1<<q.Shards.Bits)
 	for n := range d.place {
@@ -60,7 +60,6 @@ const digestBytes = 32 << 20
 type digesting struct {
 	query    DigestQuery
 	slots    int
-	widens   bool
 	place    []int32 // index of each shard in the set
 	digests  []series.Digest
 	digester series.Digester
@@ -92,10 +91,8 @@ func (d *digesting) read(ctx context.Context, db *DB) error {
 
 // series adds the samples of a series to the digests of its shard.
 func (d *digesting) series(slots []series.Digest, s chunk.Series) (err error) {
-	if d.widens {
-		if s.Chunks, err = widened(s.Chunks); err != nil {
-			return err
-		}
+	if s.Chunks, err = widened(s.Chunks); err != nil {
+		return err
 	}
 	if slices.ContainsFunc(s.Chunks, func(c chunk.Chunk) bool { return c.Enc == chunk.Windows }) {
 		return d.folded(slots, s)

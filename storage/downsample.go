@@ -195,13 +195,6 @@ func (db *DB) Folding(now time.Time) series.Span {
 	return series.Span{Mint: due.Add(-12 * time.Hour).UnixMilli(), Maxt: due.Add(time.Hour).UnixMilli()}
 }
 
-// mayDownsample reports whether windows may be written.
-func (db *DB) mayDownsample() bool { return db.opts.MayFold == nil || db.opts.MayFold() }
-
-// mayWidenHistograms reports whether thinned histograms may be thinned again, for a wider tier and for windows of a day. Release
-// 0.6.0 would compute wrong rates from the latter.
-func (db *DB) mayWidenHistograms() bool { return db.opts.MayUseBands == nil || db.opts.MayUseBands() }
-
 // downsamplePolicy returns what may be downsampled now. If the parts take too much space that is any sealed day.
 func (db *DB) downsamplePolicy(parts []retained, now int64) downsamplePolicy {
 	f := db.trustingPolicy(parts, now)
@@ -223,9 +216,6 @@ func (db *DB) trustingPolicy(parts []retained, now int64) downsamplePolicy {
 	f := downsamplePolicy{
 		tiers: r.keeps(), now: now, before: math.MinInt64, passed: math.MinInt64,
 		retry: db.maintenance.downsampleRetry, raw: db.maintenance.raw, imports: db.maintenance.imports,
-	}
-	if !db.mayDownsample() {
-		return f
 	}
 	f.passed = now - (r.Raw + downsampleAfter).Milliseconds()
 	if oversize(parts, r.Bytes) > 0 {
@@ -277,7 +267,7 @@ func (db *DB) flushAndDownsample(ctx context.Context, job downsampleJob, now fun
 }
 
 // Downsample downsamples all days and months that are due, including their samples in the head. It trusts the clock, and does not
-// wait for more samples. It returns ErrNoWindows while Options.MayFold forbids it.
+// wait for more samples.
 func (db *DB) Downsample(ctx context.Context) error {
 	now := db.opts.Clock.Now()
 	if err := db.flushDueDays(ctx, now); err != nil {
@@ -324,9 +314,6 @@ func (db *DB) flushDueDays(ctx context.Context, now time.Time) error {
 		return err
 	}
 	defer db.maintenance.Unlock()
-	if !db.mayDownsample() {
-		return ErrNoWindows
-	}
 
 	f := db.trustingPolicy(nil, now.UnixMilli())
 	if len(f.tiers) == 0 || floor(db.head.OldestSample(), dayMillis) > f.passed-dayMillis {
@@ -397,7 +384,6 @@ func (db *DB) downsample(ctx context.Context, job downsampleJob) error {
 
 // downsampleTo is condense for windows of a width. It adds the number of samples that it leaves out to ignored.
 func (db *DB) downsampleTo(width int64, ignored *int64) finisher {
-	widens := db.mayWidenHistograms()
 	return func(s chunk.Series) (out, days []chunk.Chunk, err error) {
 		chunks, err := chunk.Compact(make([]chunk.Chunk, 0, len(s.Chunks)), s.Chunks)
 		if err == nil && s.Labels.IsDelta() {
@@ -414,13 +400,11 @@ func (db *DB) downsampleTo(width int64, ignored *int64) finisher {
 			return nil, nil, err
 		}
 		atomic.AddInt64(ignored, n)
-		if widens {
-			if out, err = chunk.WidenHistograms(out, width); err != nil {
-				return nil, nil, err
-			}
-			if days, err = chunk.WidenHistograms(days, dayMillis); err != nil {
-				return nil, nil, err
-			}
+		if out, err = chunk.WidenHistograms(out, width); err != nil {
+			return nil, nil, err
+		}
+		if days, err = chunk.WidenHistograms(days, dayMillis); err != nil {
+			return nil, nil, err
 		}
 		if s.Labels.IsDelta() {
 			chunk.DropWindowStarts(out)

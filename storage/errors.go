@@ -11,8 +11,6 @@ var (
 	ErrFailed = errors.New("write-ahead log has failed")
 	// ErrStalled rejects a write because the disk is too slow for the log. It is temporary.
 	ErrStalled = errors.New("write-ahead log is stalled")
-	// ErrNoWindows rejects DB.Downsample while Options.MayFold forbids windows.
-	ErrNoWindows = errors.New("windows may not be written yet")
 	// ErrClosed rejects calls after Close.
 	ErrClosed = errors.New("storage is closed")
 	// ErrLocked is returned by Open if another process uses the data directory.

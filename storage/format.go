@@ -55,7 +55,6 @@ func (db *DB) checkFormat() error {
 	db.maintenance.format = got[0] - formatVersion
 	db.shardBits.Store(uint32(got[1]))
 	db.mixedWidths.Store(db.maintenance.format&withWidths != 0)
-	db.markedStarts.Store(db.maintenance.format&withStarts != 0)
 	return nil
 }
 
@@ -70,13 +69,12 @@ func (db *DB) mark(with byte) error {
 	}
 	db.maintenance.format = format
 	db.mixedWidths.Store(format&withWidths != 0)
-	db.markedStarts.Store(format&withStarts != 0)
 	return nil
 }
 
-// upgradeLog makes the log take less space, once all nodes have a release that can read it.
+// upgradeLog makes the log take less space than that of release 0.1.0.
 func (db *DB) upgradeLog() error {
-	if db.maintenance.upgraded || !db.mayDownsample() {
+	if db.maintenance.upgraded {
 		return nil
 	}
 	// On a full disk the mark would wait for space, and hold up the maintenance that frees some.

@@ -300,18 +300,13 @@ func TestFailedSync(t *testing.T) {
 // The mark for a newer log is not written to a full disk, where it would hold up all maintenance.
 func TestLogIsUpgradedWhenThereIsRoom(t *testing.T) {
 	disk := &meteredFS{FS: vfs.NewMem()}
-	disk.free.Store(1 << 30)
-	var may atomic.Bool
-	db := run(t, disk, Options{MayFold: may.Load})
-	may.Store(true)
-
-	disk.free.Store(0)
+	db := run(t, disk, Options{})
 	db.Maintain(context.Background(), time.Now())
 	require.Zero(t, db.maintenance.format)
 	require.False(t, db.maintenance.upgraded)
 
 	disk.free.Store(1 << 30)
 	db.Maintain(context.Background(), time.Now())
-	require.EqualValues(t, withDeltas, db.maintenance.format)
+	require.EqualValues(t, withDeltas|withChanges, db.maintenance.format)
 	require.True(t, db.maintenance.upgraded)
 }

@@ -100,7 +100,7 @@ func TestInterruptLeavesWritesAlone(t *testing.T) {
 
 func TestCrashAfterEachInterruptionOfAReplay(t *testing.T) {
 	fs := crashfs.New()
-	opts := Options{FS: fs, Retention: century, DurableChanges: func() bool { return true }}
+	opts := Options{FS: fs, Retention: century}
 	db := run(t, fs, opts)
 	putTwoSlots(t, db.DB, 3)
 	require.NoError(t, db.checkpointLocked(t.Context()))

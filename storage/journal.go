@@ -17,8 +17,6 @@ type journal struct {
 	*changes.Journal
 	// durable says that entries go to the WAL. It is set under DB.maintenance and DB.barrier.
 	durable atomic.Bool
-	// followed is set once Writes has been called, or a saved log of writes has been resumed.
-	followed atomic.Bool
 	// unlogged has the rewritten times that a full disk has kept out of the WAL. DB.maintenance guards it.
 	unlogged []series.Span
 	// synced and advanced belong to DB.SyncedStamp and DB.StampAdvanced.
@@ -37,18 +35,17 @@ type journal struct {
 // Frames with Hint are left out. If a selection has returned a sample that was appended after the stamp since, a later call
 // reports the whole frame of that sample.
 //
-// Stamps stay valid across Close and Open. With Options.DurableChanges they also survive a crash, and their Life may then differ
+// Stamps stay valid across restarts and crashes, although their Life may differ
 // from one call to the next. For a stamp that is not valid, all times are reported: see changes.Unknown.
 func (db *DB) Writes(_ context.Context, since changes.Stamp) (changes.Stamp, []series.Span, error) {
 	if err := db.prepareStamp(); err != nil {
 		return changes.Stamp{}, nil, err
 	}
-	db.journal.followed.Store(true)
 	now, written := db.journal.Writes(since)
 	return now, written, nil
 }
 
-// History is like Changes, but says why the times have changed. With Options.DurableChanges, its stamps stay valid across restarts
+// History is like Changes, but says why the times have changed. Its stamps stay valid across restarts
 // and crashes, unless the data directory is damaged or rolled back.
 func (db *DB) History(_ context.Context, since changes.Stamp) (changes.History, error) {
 	if err := db.prepareStamp(); err != nil {
@@ -59,8 +56,8 @@ func (db *DB) History(_ context.Context, since changes.Stamp) (changes.History, 
 
 // prepareStamp brings the journal up to date for a reader.
 func (db *DB) prepareStamp() error {
-	// A stamp should survive a crash as soon as that is allowed, not only after the next maintenance.
-	if db.shouldPersistJournal() && db.maintenance.TryLock() {
+	// A stamp should survive a crash at once, not only after the next maintenance.
+	if !db.journal.durable.Load() && db.maintenance.TryLock() {
 		if !db.closed.Load() {
 			db.maintainJournal()
 		}

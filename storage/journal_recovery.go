@@ -68,18 +68,14 @@ func (db *DB) importedAfter(count uint64) bool {
 	return len(value) != binary.Size(count) || binary.BigEndian.Uint64(value) > count
 }
 
-// maintainJournal makes the journal durable once that is allowed, and catches up after imports and a full disk.
+// maintainJournal makes the journal of a new or an old store durable, and catches up after imports and a full disk.
 func (db *DB) maintainJournal() {
 	// On a full disk, marking the format would wait for space, and hold up the maintenance that frees some.
-	if db.shouldPersistJournal() && db.storeRoom() == nil {
+	if !db.journal.durable.Load() && db.storeRoom() == nil {
 		db.background("save the change log", db.persistJournal())
 	}
 	db.logRewrites()
 	db.advanceGeneration()
-}
-
-func (db *DB) shouldPersistJournal() bool {
-	return !db.journal.durable.Load() && db.opts.DurableChanges != nil && db.opts.DurableChanges()
 }
 
 // persistJournal writes a volatile journal to the WAL, which keeps it from then on.

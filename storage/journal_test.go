@@ -23,10 +23,6 @@ import (
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
-func durableOptions() Options {
-	return Options{Retention: century, DurableChanges: func() bool { return true }}
-}
-
 // follower has the stamps of both views of the journal.
 type follower struct{ writes, history changes.Stamp }
 
@@ -97,7 +93,7 @@ func TestJournalSurvivesEveryCrash(t *testing.T) {
 		}
 		return nil
 	}))
-	db := run(t, fs, durableOptions())
+	db := run(t, fs, Options{Retention: century})
 
 	// Step n changes minute n.
 	steps := []string{"write", "hint", "backfill", "flush", "write", "move", "restart", "write", "repair", "delete", "write", "restart"}
@@ -126,7 +122,7 @@ func TestJournalSurvivesEveryCrash(t *testing.T) {
 			err = db.Flush(ctx)
 		case "restart":
 			db.stop()
-			db = run(t, fs, durableOptions())
+			db = run(t, fs, Options{Retention: century})
 		}
 		require.NoError(t, err, step)
 	}
@@ -134,7 +130,7 @@ func TestJournalSurvivesEveryCrash(t *testing.T) {
 	t.Logf("%d crashes", len(crashes))
 
 	for _, c := range crashes {
-		db := run(t, c.disk, durableOptions())
+		db := run(t, c.disk, Options{Retention: century})
 		samples, err := read(db.DB, minuteAt(c.step), minuteAt(c.step), equal("i", "0"))
 		require.NoError(t, err)
 		tookEffect := (len(samples) > 0) != (steps[c.step] == "delete")
@@ -181,7 +177,7 @@ func TestJournalNoticesLosses(t *testing.T) {
 	for _, loss := range []string{"rollback", "record", "last record", "record of an import", "checkpoint", "WAL", "store", "snapshot"} {
 		t.Run(loss, func(t *testing.T) {
 			disk := crashfs.New()
-			db := run(t, disk, durableOptions())
+			db := run(t, disk, Options{Retention: century})
 			writeMinute(t, db, 0)
 			snapshot, err := db.Snapshot(t.Context(), false, nil)
 			require.NoError(t, err)
@@ -217,7 +213,7 @@ func TestJournalNoticesLosses(t *testing.T) {
 
 			// Neither new entries nor further restarts make the stamps valid again.
 			for n := range int64(3) {
-				db = run(t, disk, durableOptions())
+				db = run(t, disk, Options{Retention: century})
 				require.NoError(t, db.ForgetRestored())
 				written, h := before.since(t, db)
 				require.True(t, changes.Unknown(written))
@@ -229,31 +225,27 @@ func TestJournalNoticesLosses(t *testing.T) {
 	}
 }
 
+// The fixture was stopped cleanly after the minutes 0 and 1, and first is from between them.
 func TestJournalBecomesDurable(t *testing.T) {
-	var finalized atomic.Bool
-	opts := Options{Retention: century, DurableChanges: finalized.Load}
-	disk := crashfs.New()
-	db := run(t, disk, opts)
-	first := follow(t, db)
-	writeMinute(t, db, 0)
-	db.stop()
-
-	db = run(t, disk, opts)
+	opts, first := Options{Retention: century}, follower{writes: changes.Stamp{Life: 0x995e5cad5895e67f, Count: 1}}
+	disk := oldDisk(t, "volatile-writes")
+	metered := &meteredFS{FS: disk}
+	db := run(t, metered, opts)
 	second := follow(t, db)
-	writeMinute(t, db, 1)
-	require.Zero(t, db.maintenance.format&withChanges)
-	finalized.Store(true)
+	require.Zero(t, db.maintenance.format&withChanges, "the disk is full")
+
+	metered.free.Store(1 << 30)
 	follow(t, db)
 	require.NotZero(t, db.maintenance.format&withChanges)
+	maintain(db.DB, minuteAt(2)) // It notices the room.
 	writeMinute(t, db, 2)
 
-	finalized.Store(false) // A node may not know at its start.
 	db = run(t, disk.CrashClone(vfs.CrashCloneCfg{}), opts)
 	written, h := first.since(t, db)
-	require.Equal(t, startsOf(time.Second, 0, 1, 2), written)
-	require.True(t, changes.Unknown(h.Added), "the first restart has kept only the writes")
+	require.Equal(t, startsOf(time.Second, 1, 2), written)
+	require.True(t, changes.Unknown(h.Added), "the old release has kept only the writes")
 	_, h = second.since(t, db)
-	require.Equal(t, startsOf(10*time.Second, 1, 2), h.Added)
+	require.Equal(t, startsOf(10*time.Second, 2), h.Added)
 }
 
 func TestRetentionOnFullDiskIsRecorded(t *testing.T) {
@@ -264,7 +256,7 @@ func TestRetentionOnFullDiskIsRecorded(t *testing.T) {
 			return syscall.ENOSPC
 		}
 		return nil
-	})), durableOptions())
+	})), Options{Retention: century})
 	writeMinute(t, db, 0)
 	require.NoError(t, db.Flush(t.Context()))
 	before := follow(t, db)
@@ -279,6 +271,6 @@ func TestRetentionOnFullDiskIsRecorded(t *testing.T) {
 
 	full.Store(false)
 	require.NoError(t, db.dropGone(t.Context()))
-	_, h = before.since(t, run(t, disk.CrashClone(vfs.CrashCloneCfg{}), durableOptions()))
+	_, h = before.since(t, run(t, disk.CrashClone(vfs.CrashCloneCfg{}), Options{Retention: century}))
 	require.Equal(t, startsOf(10*time.Second, 0), h.Rewritten)
 }

@@ -50,7 +50,7 @@ func TestLossVerdict(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			disk := crashfs.New()
-			db := run(t, disk, durableOptions())
+			db := run(t, disk, Options{Retention: century})
 			require.Equal(t, NoLoss, db.Loss())
 			writeMinute(t, db, 0)
 			earlier := afterPowerLoss(disk)
@@ -71,9 +71,9 @@ func TestLossVerdict(t *testing.T) {
 			}
 
 			// The verdict survives a crash, and the change log agrees with it.
-			run(t, disk, durableOptions())
+			run(t, disk, Options{Retention: century})
 			disk = afterPowerLoss(disk)
-			db = run(t, disk, durableOptions())
+			db = run(t, disk, Options{Retention: century})
 			require.Equal(t, c.want, db.Loss())
 			written, _ := reader.since(t, db)
 			require.Equal(t, c.want.Synced(), changes.Unknown(written))
@@ -82,7 +82,7 @@ func TestLossVerdict(t *testing.T) {
 				flush(t, db)
 			}
 			require.NoError(t, db.ForgetLoss())
-			require.Equal(t, NoLoss, run(t, afterPowerLoss(disk), durableOptions()).Loss())
+			require.Equal(t, NoLoss, run(t, afterPowerLoss(disk), Options{Retention: century}).Loss())
 		})
 	}
 }
@@ -90,7 +90,7 @@ func TestLossVerdict(t *testing.T) {
 func TestTruncatedWALAfterACleanStop(t *testing.T) {
 	mem := vfs.NewMem()
 	for minute := range int64(2) { // Each start begins a segment.
-		db := run(t, mem, durableOptions())
+		db := run(t, mem, Options{Retention: century})
 		writeMinute(t, db, minute)
 		db.stop()
 	}
@@ -115,10 +115,10 @@ func TestTruncatedWALAfterACleanStop(t *testing.T) {
 		}
 
 		disk := diskOf(t, files)
-		db := run(t, disk, durableOptions())
+		db := run(t, disk, Options{Retention: century})
 		require.Equal(t, want, db.Loss(), "with %d of %d bytes", size, len(whole))
 		require.NoError(t, db.ForgetLoss())
-		require.Equal(t, NoLoss, run(t, diskOf(t, filesOf(t, disk, "data")), durableOptions()).Loss(), "it is reported once")
+		require.Equal(t, NoLoss, run(t, diskOf(t, filesOf(t, disk, "data")), Options{Retention: century}).Loss(), "it is reported once")
 	}
 }
 
@@ -130,7 +130,7 @@ func TestPowerLossInventsNoLoss(t *testing.T) {
 			var mu sync.Mutex
 			var stamp changes.Stamp
 			crashes := map[*crashfs.Disk]changes.Stamp{}
-			disk, opts := crashfs.New(), durableOptions()
+			disk, opts := crashfs.New(), Options{Retention: century}
 			opts.WALSync = mode
 			db := run(t, errorfs.Wrap(disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
 				if op.Kind == errorfs.OpFileSync || op.Kind == errorfs.OpFileSyncData {
@@ -164,7 +164,7 @@ func TestPowerLossInventsNoLoss(t *testing.T) {
 
 func TestUnsyncedWAL(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		disk, opts := crashfs.New(), durableOptions()
+		disk, opts := crashfs.New(), Options{Retention: century}
 		opts.WALSync = wal.Off
 		db := run(t, disk, opts)
 		first := db.SyncedStamp()

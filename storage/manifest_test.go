@@ -134,7 +134,7 @@ func TestTruncatedManifest(t *testing.T) {
 // Wherever the manifest of a crashed store ends, the store either has all samples, or refuses to open.
 func TestTruncatedManifestLosesNothingSilently(t *testing.T) {
 	disk := crashfs.New()
-	db := run(t, disk, durableOptions())
+	db := run(t, disk, Options{Retention: century})
 	for minute := range int64(3) {
 		writeMinute(t, db, minute)
 		require.NoError(t, db.Flush(t.Context()))
@@ -152,7 +152,7 @@ func TestTruncatedManifestLosesNothingSilently(t *testing.T) {
 			continue
 		}
 		files[path] = whole[:size]
-		opts := durableOptions()
+		opts := Options{Retention: century}
 		opts.FS = diskOf(t, files)
 		reopened, err := Open("data", opts)
 		if size < len(whole) && err != nil { // Pebble itself refuses a manifest that lists tables which a merge has removed.

@@ -39,21 +39,6 @@ type Options struct {
 	// Tiers is how long days are kept as windows after their raw samples pass the retention, in ascending order of both width
 	// and retention. Without any, days are dropped, and windows that exist stay.
 	Tiers []Tier
-	// MayFold reports whether days may be folded and the log be written in less space, which releases up to 0.1 can't read; nil
-	// always allows it.
-	MayFold func() bool
-	// MayPackStarts reports whether floats with start timestamps may be written in the encoding of other floats, which releases
-	// up to 0.3 can't read; nil always allows it. Only those are downsampled.
-	MayPackStarts func() bool
-	// MaySummarize reports whether new parts may record which series they have on each day and with each label name, which releases
-	// up to 0.5 do not know; nil always allows it.
-	MaySummarize func() bool
-	// MayUseBands reports whether new parts may keep the series of a metric together across shards, which releases up to 0.6 can't
-	// read; nil always allows it. It also allows thinning downsampled histograms further.
-	MayUseBands func() bool
-	// DurableChanges reports whether the WAL should keep what Writes and History report, which releases up to 0.4 can't read.
-	// Once it does, it goes on doing so. nil never asks for it.
-	DurableChanges func() bool
 	// MayDrop is asked when retention is about to drop samples from before a time. It returns the time before which they may be
 	// dropped now; the next maintenance asks again for the others. Nil allows everything.
 	MayDrop func(before int64) (allowed int64)

@@ -160,17 +160,14 @@ func TestWriteIntoDownsampledMonth(t *testing.T) {
 }
 
 func TestDownsampleNow(t *testing.T) {
-	now, may := time.Now().UnixMilli(), false
+	now := time.Now().UnixMilli()
 	tiers := []Tier{{5 * time.Minute, 100 * 24 * time.Hour}, {time.Hour, year}}
-	db := newOldDays(t, now, Options{Tiers: tiers, MayFold: func() bool { return may }})
+	db := newOldDays(t, now, Options{Tiers: tiers})
 	old := monthOf(now - 200*dayMillis)
 	for _, from := range []int64{old, old + dayMillis, floor(now, dayMillis) - 5*dayMillis, floor(now, dayMillis) - dayMillis} {
 		db.write(from + 1000)
 	}
-	db.pass(0)
-	require.ErrorIs(t, db.Downsample(t.Context()), ErrNoWindows)
 	require.Zero(t, db.inWindows())
-	may = true
 	require.NoError(t, db.Downsample(t.Context()))
 	require.Equal(t, 3*120, db.inWindows(), "yesterday is not due")
 	require.Equal(t, []keys.Tier{keys.H1, keys.M5, keys.Raw}, db.tiers())

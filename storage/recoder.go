@@ -9,7 +9,6 @@ import (
 // recoder is a worker of a flush. It encodes the series of the head for their parts, and keeps them until those are written.
 type recoder struct {
 	slot        int64 // ms
-	packStarts  bool
 	interrupted func() error
 	unprocessed func(chunk.Series, error)
 
@@ -51,10 +50,8 @@ func (r *recoder) recode(chunks []chunk.Chunk) (err error) {
 	if r.compacted, err = chunk.Compact(r.compacted[:0], chunks); err != nil {
 		return err
 	}
-	if r.packStarts {
-		if r.compacted, err = chunk.PackStarts(r.compacted); err != nil {
-			return err
-		}
+	if r.compacted, err = chunk.PackStarts(r.compacted); err != nil {
+		return err
 	}
 	r.recoded, r.data, err = chunk.RecodeInto(r.recoded[:0], r.data[:0], r.compacted)
 	return err

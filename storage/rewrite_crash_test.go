@@ -114,7 +114,7 @@ func newBusyStore(t *testing.T, seed uint64) *busyStore {
 }
 
 func busyOptions(t *testing.T) Options {
-	return Options{Tiers: fiveMinutes(century), MaxExemplars: -1, DurableChanges: func() bool { return true }, Events: Events{
+	return Options{Tiers: fiveMinutes(century), MaxExemplars: -1, Events: Events{
 		Background: func(what string, err error) {
 			if what != "open store" { // A power loss may tear the last record of the manifest.
 				t.Errorf("%s: %v", what, err)

@@ -17,7 +17,7 @@ type syncedStamp struct {
 }
 
 // SyncedStamp returns a recent stamp that survives a power loss in every mode of the WAL. If it is kept on another machine, Knows
-// can later tell whether the data directory was rolled back. The stamp is zero without Options.DurableChanges.
+// can later tell whether the data directory was rolled back. The stamp is zero until the journal is durable, which a full disk postpones.
 func (db *DB) SyncedStamp() changes.Stamp {
 	if !db.journal.durable.Load() {
 		return changes.Stamp{}

@@ -14,19 +14,11 @@ import (
 // Floats with start timestamps are packed when they are flushed or backfilled, and only packed ones are downsampled. Those that
 // were stored before that was allowed stay as they are, also through seals, repairs and moves, until PackStarts is called.
 
-// MayPackStarts is Options.MayPackStarts, but stays true once the data directory has that format.
-func (db *DB) MayPackStarts() bool {
-	return db.opts.MayPackStarts == nil || db.markedStarts.Load() || db.opts.MayPackStarts()
-}
-
 // PackStarts rewrites the parts with floats whose start timestamps are not packed. Where a day is downsampled already, that
-// downsamples them too. It returns ErrNoWindows while Options.MayPackStarts forbids it.
+// downsamples them too.
 func (db *DB) PackStarts(ctx context.Context) error {
 	if db.closed.Load() {
 		return ErrClosed
-	}
-	if !db.MayPackStarts() {
-		return ErrNoWindows
 	}
 
 	// Parts that are flushed or backfilled from now on are packed, but a merge may move the samples of an old part to a new one.

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"sync"
-	"sync/atomic"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -45,13 +44,11 @@ func requirePods(t *testing.T, db *DB, day int64, want ...string) {
 }
 
 func TestListsOfAnOldHourHaveOnlyThePodsOfItsDay(t *testing.T) {
-	var finalized atomic.Bool
-	db := run(t, vfs.NewMem(), Options{Tiers: fiveMinutes(century), MaySummarize: finalized.Load})
-	db.backfill(t, podOn(t, "a", floats, 0, 2), podOn(t, "b", floats, 1), podOn(t, "c", histograms, 0, 2))
+	// The pods a and c have the days 0 and 2, and b has day 1.
+	db := run(t, oldDisk(t, "no-summary"), Options{Tiers: fiveMinutes(century)})
 	requirePods(t, db.DB, 1, "a", "b", "c")
 
 	// The upgrade rewrites nothing, but the next import has a summary.
-	finalized.Store(true)
 	require.NoError(t, db.Downsample(t.Context()))
 	db.backfill(t, podOn(t, "d", floats, 0, 1, 2), podOn(t, "e", floats, 2))
 	requirePods(t, db.DB, 1, "a", "b", "c", "d")

@@ -12,8 +12,10 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
+var hourlyTier = []Tier{{Width: time.Hour, Retention: century}}
+
 // hourlyHistograms returns a DB that has taken two days of a histogram, with one reset, from windows of 5 minutes to hourly ones.
-func hourlyHistograms(t *testing.T, isFinalized *bool) *DB {
+func hourlyHistograms(t *testing.T) *DB {
 	const resetAfter = 1530
 	var b chunk.Builder
 	for i := range int64(2 * samplesPerDay) {
@@ -24,17 +26,16 @@ func hourlyHistograms(t *testing.T, isFinalized *bool) *DB {
 	thinned, err := chunk.Downsample(nil, b.Close(nil), 300_000)
 	require.NoError(t, err)
 
-	db := run(t, vfs.NewMem(), Options{Tiers: []Tier{{Width: time.Hour, Retention: century}}, MayUseBands: func() bool { return *isFinalized }}).DB
+	db := run(t, vfs.NewMem(), Options{Tiers: hourlyTier}).DB
 	ls := series.FromStrings("__name__", "latency", "i", "0")
 	_, err = db.Backfill(t.Context(), []chunk.Series{{Labels: ls, Fingerprint: ls.Fingerprint(), Chunks: thinned}}, nil)
 	require.NoError(t, err)
 	return db
 }
 
-func TestHistogramsWidenOnceFinalized(t *testing.T) {
+func TestWideHistogramsBesideOldOnes(t *testing.T) {
 	const sidesOfReset = 2
-	isFinalized := false
-	narrow, wide := hourlyHistograms(t, &isFinalized), hourlyHistograms(t, new(true))
+	narrow, wide := run(t, oldDisk(t, "narrow-histograms"), Options{Tiers: hourlyTier}).DB, hourlyHistograms(t)
 	require.Zero(t, narrow.maintenance.format&withBands)
 	require.NotZero(t, wide.maintenance.format&withBands)
 
@@ -46,9 +47,8 @@ func TestHistogramsWidenOnceFinalized(t *testing.T) {
 	require.NoError(t, err)
 	require.EqualValues(t, p.Meta().Samples, chunk.CountSamples(found[0].Chunks), "queries do not read histograms by days")
 
-	isFinalized = true
 	require.NoError(t, narrow.Downsample(t.Context()))
-	require.EqualValues(t, 2*48*12, narrow.parts.snapshot()[0].Meta().Samples, "finalizing rewrites nothing")
+	require.EqualValues(t, 2*48*12, narrow.parts.snapshot()[0].Meta().Samples, "the upgrade rewrites nothing")
 
 	// Repair finds no difference, and would copy nothing in either direction.
 	month := series.Selector{Mint: midnight, Maxt: monthEnd(midnight) - 1}

@@ -5,7 +5,6 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
@@ -30,9 +29,7 @@ func (p *eagerPool) Run(_ string, n int, do func(int) error) error {
 }
 
 func TestWorkersSelectWhatOneDoes(t *testing.T) {
-	s := newBandedStore(t, vfs.NewMem())
-	s.flush()
-	s.finalized.Store(true)
+	s := newBandedStore(t, oldDisk(t, "no-bands"))
 	s.flush()
 	s.write()
 

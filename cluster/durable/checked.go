@@ -36,16 +36,7 @@ func DecodeChecked(text []byte, version int, v any) error {
 	return Decode(c.Data, v)
 }
 
-// EncodeMaybeChecked is for a file whose first format has no checksum. It is EncodeChecked if mayCheck says that every release that
-// may still read the file knows that version, and otherwise Encode. A nil mayCheck says no.
-func EncodeMaybeChecked(mayCheck func() bool, version int, v any) []byte {
-	if mayCheck != nil && mayCheck() {
-		return EncodeChecked(version, v)
-	}
-	return Encode(v)
-}
-
-// DecodeMaybeChecked decodes either result of EncodeMaybeChecked. The value must have no field called data.
+// DecodeMaybeChecked is DecodeChecked for a file whose first format has no checksum. The value must have no field called data.
 func DecodeMaybeChecked(text []byte, version int, v any) error {
 	var c checked
 	if json.Unmarshal(text, &c) == nil && c.Data != nil {

@@ -45,11 +45,7 @@ func TestMaybeChecked(t *testing.T) {
 		Before int `json:"before"`
 	}
 	const checkedVersion = 2
-	plain := EncodeMaybeChecked(nil, checkedVersion, state{1234})
-	require.Equal(t, Encode(state{1234}), plain)
-	require.Equal(t, plain, EncodeMaybeChecked(func() bool { return false }, checkedVersion, state{1234}))
-
-	checked := EncodeMaybeChecked(func() bool { return true }, checkedVersion, state{1234})
+	plain, checked := Encode(state{1234}), EncodeChecked(checkedVersion, state{1234})
 	for _, text := range [][]byte{plain, checked} {
 		var got state
 		require.NoError(t, DecodeMaybeChecked(text, checkedVersion, &got))

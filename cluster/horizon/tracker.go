@@ -33,7 +33,7 @@ const (
 	settleTime = 5 * time.Second
 )
 
-// Options of a Tracker. All but the flags, ReportedLoss, MayChecksum and Clock are required.
+// Options of a Tracker. All but the flags, ReportedLoss and Clock are required.
 type Options struct {
 	Peers peers.Peers
 	// Oldest returns the time of the oldest sample that this node's retention applies to; math.MaxInt64 if there is none.
@@ -46,8 +46,6 @@ type Options struct {
 	ExpectsFile bool
 	// ReportedLoss is the Before of the loss that the node reported when it last ran, or 0. It stands in for a lost file.
 	ReportedLoss int64
-	// MayChecksum reports whether the file may have a checksum, which 0.7.0 can't read. nil says no.
-	MayChecksum func() bool
 
 	// Dir is the data directory, in FS.
 	Dir    string
@@ -159,7 +157,7 @@ func (t *Tracker) sync() error {
 		}
 		t.published = value
 	}
-	if text := durable.EncodeMaybeChecked(t.opts.MayChecksum, checkedVersion, r); !bytes.Equal(text, t.saved) {
+	if text := durable.EncodeChecked(checkedVersion, r); !bytes.Equal(text, t.saved) {
 		if err := durable.Replace(t.opts.FS, t.path(), text); err != nil {
 			return fmt.Errorf("save the horizon: %w", err)
 		}

@@ -48,14 +48,14 @@
 // # File
 //
 // fill.json in the data directory has the progress of the current batch. It is replaced atomically. If it is missing or
-// can't be read, the copy starts again. Once 0.8.0 is finalized, this record is wrapped with a checksum:
+// can't be read, the copy starts again. This record is wrapped with a checksum:
 //
 //	{"version":1,"replicas":[{"shard":3,"since":41},{"shard":7,"since":44}],"before":1700006400000,"lost":[{"from":1,"to":2}]}
 //
 //	replicas the shards of the batch, and the epochs in which their copies started
 //	before   samples before this time, in milliseconds, are still to be copied
 //	lost     samples that this node had missed before the copy started, and which the copy therefore has
-//	within   from its mint up to before, the series below its prefix are copied too; saved once 0.6.0 is finalized
+//	within   from its mint up to before, the series below its prefix are copied too
 //
 // Run is called once. Nothing else of a Mover is to be called.
 package move

@@ -30,9 +30,8 @@ type world struct {
 	t    *testing.T
 	disk vfs.FS
 	rate int64
-	// extents and maySave are the options of that name.
+	// extents is the option of that name.
 	extents func(context.Context, *series.ShardSet, series.Span) ([]series.Extent, error)
-	maySave func() bool
 
 	mu        sync.Mutex
 	changed   chan struct{}
@@ -138,7 +137,7 @@ func (w *world) start() (stop func(), reg *prometheus.Registry) {
 			return w.known >= epoch
 		},
 		Gaps: func() []Gap { w.mu.Lock(); defer w.mu.Unlock(); return w.gaps },
-		Copy: w.copy, Filled: w.fill, Extents: w.extents, MaySavePosition: w.maySave,
+		Copy: w.copy, Filled: w.fill, Extents: w.extents,
 		Report: func(p Progress) { w.mu.Lock(); defer w.mu.Unlock(); w.reports = append(w.reports, p) },
 	})
 	require.NoError(w.t, err)

@@ -40,10 +40,6 @@ type Options struct {
 
 	// Extents returns the time ranges in which the senders store some shards together, oldest first.
 	Extents func(ctx context.Context, shards *series.ShardSet, within series.Span) ([]series.Extent, error)
-	// MaySavePosition reports whether the progress within a time range may be saved, which 0.5.0 can't read. nil says no.
-	MaySavePosition func() bool
-	// MayChecksum reports whether the file may have a checksum, which 0.7.0 can't read. nil says no.
-	MayChecksum func() bool
 	// Retention returns how old samples may be to be copied. At least one day is copied, also if it is nil.
 	Retention func() time.Duration
 	// Throttle limits the rate of copies; by default this Mover has its own.
@@ -91,9 +87,6 @@ type Progress struct {
 
 // EnsureDefaults replaces zero values.
 func (o *Options) EnsureDefaults() {
-	if o.MaySavePosition == nil {
-		o.MaySavePosition = func() bool { return false }
-	}
 	if o.Throttle == nil {
 		o.Throttle = throttle.New(0)
 	}

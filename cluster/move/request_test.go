@@ -20,7 +20,7 @@ type agedWorld struct {
 	stored []series.Extent
 }
 
-func newAgedWorld(t *testing.T, finalized bool) *agedWorld {
+func newAgedWorld(t *testing.T) *agedWorld {
 	today := floor(time.Now().UnixMilli(), day)
 	daysAgo := func(first, last int64) series.Span {
 		return series.Span{Mint: today - first*day, Maxt: today - (last-1)*day - 1}
@@ -32,7 +32,6 @@ func newAgedWorld(t *testing.T, finalized bool) *agedWorld {
 		{Span: daysAgo(0, 0), Bytes: littleBytes / 4},
 	}}
 	w.rate = int64(w.bytes) / 10
-	w.maySave = func() bool { return finalized }
 	w.extents = func(_ context.Context, _ *series.ShardSet, within series.Span) ([]series.Extent, error) {
 		return slices.DeleteFunc(slices.Clone(w.stored), func(e series.Extent) bool { return !e.Overlaps(within) }), nil
 	}
@@ -59,47 +58,36 @@ func (w *agedWorld) timesCopied(shards []series.Shard, span series.Span) (least,
 }
 
 func TestMoveIsInterruptedWithinAMonth(t *testing.T) {
-	for name, c := range map[string]struct {
-		finalized bool
-		// monthCopies is how often the first series of the month are copied.
-		monthCopies int
-	}{
-		"it resumes at the series":      {finalized: true, monthCopies: 1},
-		"0.5.0 must be able to read it": {monthCopies: 2},
-	} {
-		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
-				w := newAgedWorld(t, c.finalized)
-				shards := w.shards()
-				stop, _ := w.start()
-				w.wait("a part of the month is copied", func() bool { return len(w.copied) >= 10 })
-				stop()
+	bubble.Test(t, func(t *testing.T) {
+		w := newAgedWorld(t)
+		shards := w.shards()
+		stop, _ := w.start()
+		w.wait("a part of the month is copied", func() bool { return len(w.copied) >= 10 })
+		stop()
 
-				saved, err := (&Mover{opts: Options{FS: w.disk, Dir: "data"}}).load()
-				require.NoError(t, err)
-				require.Equal(t, c.finalized, saved.Within != nil)
+		saved, err := (&Mover{opts: Options{FS: w.disk, Dir: "data"}}).load()
+		require.NoError(t, err)
+		require.NotNil(t, saved.Within)
 
-				stop, _ = w.start()
-				defer stop()
-				w.wait("the move ends", func() bool { return len(w.filled) > 0 })
+		stop, _ = w.start()
+		defer stop()
+		w.wait("the move ends", func() bool { return len(w.filled) > 0 })
 
-				for at := oldest(time.Now(), 10*24*time.Hour); at < time.Now().UnixMilli()+day; at += day {
-					least, _ := w.timesCopied(shards, series.Span{Mint: at, Maxt: at})
-					require.Equal(t, 1, least)
-				}
-				for i, want := range []int{c.monthCopies, 1, 1, 1} {
-					_, most := w.timesCopied(shards, w.stored[i].Span)
-					require.Equal(t, want, most, "extent %d", i)
-				}
-				require.Equal(t, w.stored[2].Mint, w.copies()[0].Mint, "the small days come first, and together")
-			})
-		})
-	}
+		for at := oldest(time.Now(), 10*24*time.Hour); at < time.Now().UnixMilli()+day; at += day {
+			least, _ := w.timesCopied(shards, series.Span{Mint: at, Maxt: at})
+			require.Equal(t, 1, least)
+		}
+		for i := range w.stored {
+			_, most := w.timesCopied(shards, w.stored[i].Span)
+			require.Equal(t, 1, most, "extent %d", i)
+		}
+		require.Equal(t, w.stored[2].Mint, w.copies()[0].Mint, "the small days come first, and together")
+	})
 }
 
 func TestProgressWithinAMonth(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		w := newAgedWorld(t, true)
+		w := newAgedWorld(t)
 		stop, _ := w.start()
 		w.wait("the move ends", func() bool { return len(w.filled) > 0 })
 		stop()

@@ -62,11 +62,7 @@ func (m *Mover) load() (*state, error) {
 
 // save saves the progress atomically.
 func (m *Mover) save(s *state) error {
-	saved := *s
-	if saved.Within != nil && !m.opts.MaySavePosition() {
-		saved.Within = nil
-	}
-	text := durable.EncodeMaybeChecked(m.opts.MayChecksum, checkedVersion, &saved)
+	text := durable.EncodeChecked(checkedVersion, s)
 	if err := durable.Replace(m.opts.FS, m.path(), text); err != nil {
 		return fmt.Errorf("save the progress of a move: %w", err)
 	}

@@ -69,8 +69,6 @@ type Options struct {
 	FS  vfs.FS
 	// ExpectsFile is set if an earlier start has written the file, so that a missing one has been lost.
 	ExpectsFile bool
-	// MayChecksum reports whether the file may have a checksum, which 0.7.0 can't read. nil says no.
-	MayChecksum func() bool
 
 	Logger     *slog.Logger          // nil drops it
 	Registerer prometheus.Registerer // nil drops it

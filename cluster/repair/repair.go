@@ -113,7 +113,7 @@ func (r *Repairer) update(change func(*state)) error {
 	r.saving.Lock()
 	defer r.saving.Unlock()
 	next := r.change(change)
-	text := durable.EncodeMaybeChecked(r.opts.MayChecksum, checkedVersion, next)
+	text := durable.EncodeChecked(checkedVersion, next)
 	if err := durable.Replace(r.opts.FS, r.path(), text); err != nil {
 		return fmt.Errorf("save the repair state: %w", err)
 	}

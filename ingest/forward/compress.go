@@ -16,13 +16,11 @@ const compressedVersion = 2
 func (f *Forwarder) encode(epoch uint64, b *ingest.Batch, items []*item) *[]byte {
 	request := buffers.Scratch(estimateRequest(b, items))
 	defer buffers.Put(request)
-	encoded := appendRequest(*request, epoch, b, items)
+	plain := appendRequest(*request, epoch, b, items)
 
-	if f.opts.Compress != nil && f.opts.Compress() {
-		scratch := buffers.Scratch(maxCompressedSize(encoded))
-		defer buffers.Put(scratch)
-		encoded = compress(*scratch, encoded)
-	}
+	scratch := buffers.Scratch(maxCompressedSize(plain))
+	defer buffers.Put(scratch)
+	encoded := compress(*scratch, plain)
 
 	// A message is held until the coordinator answers. The copy frees the large buffers for other requests meanwhile.
 	msg := buffers.Get(buffers.RoundUp(len(encoded)))

@@ -42,28 +42,16 @@ func cadvisorBatch() *ingest.Batch {
 	return &b.Batch
 }
 
-func TestCompressionBeginsWithFinalization(t *testing.T) {
+func TestRequestsAreCompressed(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 6)
 		sender := c.nodes[0]
-		var bytes, samples float64
-		bytesPerSample := func() float64 {
-			sender.mustWrite(t, cadvisorBatch())
-			bytesBefore, samplesBefore := bytes, samples
-			bytes, samples = testutil.ToFloat64(sender.forwarder.metrics.bytes), 0
-			for _, n := range c.nodes {
-				samples += testutil.ToFloat64(n.server.samples)
-			}
-			return (bytes - bytesBefore) / (samples - samplesBefore)
+		sender.mustWrite(t, cadvisorBatch())
+		samples := 0.0
+		for _, n := range c.nodes {
+			samples += testutil.ToFloat64(n.server.samples)
 		}
-
-		c.upgrading.Store(true)
-		require.Greater(t, bytesPerSample(), 390.0)
-		want := c.take()
-
-		c.upgrading.Store(false)
-		require.LessOrEqual(t, bytesPerSample(), 80.0)
-		require.Equal(t, want, c.take())
+		require.LessOrEqual(t, testutil.ToFloat64(sender.forwarder.metrics.bytes)/samples, 80.0, "without compression, a sample takes 390 bytes")
 	})
 }
 

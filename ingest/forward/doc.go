@@ -13,8 +13,8 @@
 // coordinator hashes the labels and looks them up in its Writer's cache, as it does for a client. A fingerprint only
 // chooses the shard: it never identifies a series.
 //
-// The series of a request share most of their labels, so it is compressed as a whole, with S2, once all nodes can read that
-// (Options.Compress). Each request stands alone: a retry, a restart or a new placement has no dictionary to bring in step.
+// The series of a request share most of their labels, so it is compressed as a whole, with S2.
+// Each request stands alone: a retry, a restart or a new placement has no dictionary to bring in step.
 //
 // The receiving node checks labels and deduplicates HA pairs. The coordinator checks timestamps and histograms, and applies
 // the limits on series against its own head, which also decides about samples that must be in order. Its rejections are

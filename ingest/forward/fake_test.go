@@ -43,8 +43,7 @@ type testNode struct {
 }
 
 type testCluster struct {
-	nodes     []*testNode
-	upgrading atomic.Bool // some nodes may not read compressed requests
+	nodes []*testNode
 }
 
 // newTestCluster returns nodes in three zones, with three replicas of each shard.
@@ -61,8 +60,7 @@ func newTestCluster(t testing.TB, size int) *testCluster {
 		n.placement.Store(p)
 		n.forwarder, err = New(Options{
 			Self: n.id, Placements: n, Call: n.call,
-			Compress: func() bool { return !c.upgrading.Load() },
-			Healthy:  func(id placement.NodeID) bool { return !c.node(id).silent.Load() },
+			Healthy: func(id placement.NodeID) bool { return !c.node(id).silent.Load() },
 		})
 		require.NoError(t, err)
 		t.Cleanup(n.forwarder.Close)

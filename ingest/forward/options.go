@@ -22,7 +22,7 @@ type Placements interface {
 	CatchUp(ctx context.Context, from placement.NodeID, epoch uint64) bool
 }
 
-// Options of a Forwarder. Only Compress, Allowance and Registerer are optional.
+// Options of a Forwarder. Only Allowance and Registerer are optional.
 type Options struct {
 	Self       placement.NodeID
 	Placements Placements
@@ -31,8 +31,6 @@ type Options struct {
 	Call func(ctx context.Context, to placement.NodeID, request []byte) ([]byte, error)
 	// Healthy reports whether a node is alive, sends heartbeats and can store samples.
 	Healthy func(placement.NodeID) bool
-	// Compress reports whether all nodes can read compressed requests. If it is nil, none is compressed.
-	Compress func() bool
 	// Allowance returns how much longer than usual a coordinator may take, because this node is slow too.
 	Allowance  func() time.Duration
 	Registerer prometheus.Registerer

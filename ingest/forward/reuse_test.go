@@ -15,7 +15,6 @@ func TestReusedItemsAndRequests(t *testing.T) {
 		reuse.TestSequence(t, func() reuse.Subject {
 			c := newTestCluster(t, 6)
 			return func(r *rand.Rand) any {
-				c.upgrading.Store(r.IntN(2) == 0)
 				b := randomBatch(r.Uint64())
 				return []any{summary(b, c.nodes[0].mustWrite(t, b)), c.take()}
 			}

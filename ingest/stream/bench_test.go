@@ -71,12 +71,6 @@ func cpuTime() time.Duration {
 // BenchmarkStream sends scrapes through both ends, one after the other, and reports bytes and CPU time for each sample. The
 // first scrape, with the labels, is not counted.
 func BenchmarkStream(b *testing.B) {
-	b.Run("plain", func(b *testing.B) { benchmarkStream(b, plainFormat) })
-	b.Run("compact", func(b *testing.B) { benchmarkStream(b, compactFormat) })
-}
-
-func benchmarkStream(b *testing.B, format floatFormat) {
-	compact := func() bool { return format == compactFormat }
 	for _, inOrder := range []bool{true, false} {
 		b.Run(map[bool]string{true: "ordered", false: "random"}[inOrder], func(b *testing.B) {
 			fleet := newFleet(inOrder)
@@ -84,7 +78,7 @@ func benchmarkStream(b *testing.B, format floatFormat) {
 			for range 41 {
 				scrapes = append(scrapes, fleet.scrape(!inOrder))
 			}
-			h := start(b, Options{Compact: compact, Registerer: prometheus.NewRegistry()}, ReceiverOptions{}, newFakeStore(false), nil)
+			h := start(b, Options{Registerer: prometheus.NewRegistry()}, ReceiverOptions{}, newFakeStore(false), nil)
 			send := func(scrape []*frame.Frame) (samples int) {
 				var group sync.WaitGroup
 				for _, f := range scrape {

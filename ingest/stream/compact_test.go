@@ -189,7 +189,6 @@ func compactFrames() []*frame.Frame {
 // compactMessage returns the first message of a stream, with compactFrames.
 func compactMessage(t testing.TB) []byte {
 	o := newTestOutgoing(newTestSender(t))
-	o.compact = func() bool { return true }
 	for i, f := range compactFrames() {
 		require.NoError(t, o.add(&item{seq: uint64(i + 1), frame: *f}))
 	}
@@ -252,10 +251,9 @@ func TestOversizedShape(t *testing.T) {
 	require.Zero(t, cap(s.shape))
 }
 
-// An open stream becomes compact when the upgrade is finalized. Hints stay plain.
+// Hints are plain, between compact messages of the same stream.
 func TestOpenStreamSwitchesFormat(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		var finalized atomic.Bool
 		var lastFormat atomic.Value
 		observe := func(_, _ int, msg []byte) bool {
 			if _, status, err := readFrames(nil, msg); err == nil {
@@ -264,18 +262,16 @@ func TestOpenStreamSwitchesFormat(t *testing.T) {
 			return true
 		}
 		store := newFakeStore(true)
-		h := started(t, Options{Compact: finalized.Load}, ReceiverOptions{}, store, observe)
+		h := started(t, Options{}, ReceiverOptions{}, store, observe)
 
 		for i, step := range []struct {
-			finalized, hint bool
-			want            floatFormat
+			hint bool
+			want floatFormat
 		}{
-			{want: plainFormat},
-			{finalized: true, want: compactFormat},
-			{finalized: true, hint: true, want: plainFormat},
-			{finalized: true, want: compactFormat},
+			{want: compactFormat},
+			{hint: true, want: plainFormat},
+			{want: compactFormat},
 		} {
-			finalized.Store(step.finalized)
 			f := row(0, 5, int64(1+i))
 			f.Values[0], f.Hint = 0.25*float64(1+i), step.hint
 			h.send(t, f)

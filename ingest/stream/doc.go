@@ -60,10 +60,9 @@
 //
 // docs/formats/stream.md defines the bytes. Acks may come in any order. A message that can't be decoded breaks the stream.
 //
-// Float samples have two formats, and each message says which one it uses. So an open stream switches when an upgrade is
-// finalized (Options.Compact), without sending its labels again.
+// Float samples have two formats, and each message says which one it uses.
 //
-//	plain     a byte for the index, and 8 more for a value that has changed      hints, and clusters that may roll back to 0.5.0
+//	plain     a byte for the index, and 8 more for a value that has changed      hints
 //	compact   runs of indexes and timestamps, and values as in package delta     everything else
 //
 // Unlike the WAL, a stream does not sort the samples of a frame, since acks refer to their positions.

@@ -14,10 +14,10 @@ import (
 type floatFormat uint8
 
 const (
-	// plainFormat, in this file, is read by all releases. One byte has the distance of the index to the previous one, and
+	// plainFormat, in this file, is for hints. One byte has the distance of the index to the previous one, and
 	// whether the value equals the last one of the series on the stream; another value is written unencoded.
 	plainFormat floatFormat = iota
-	// compactFormat, in compact.go, needs protocol.CompactReplication.
+	// compactFormat is in compact.go.
 	compactFormat
 )
 

@@ -35,9 +35,6 @@ const maxRefs = 1 << 28
 type Options struct {
 	// Labels returns the labels of a reference. It must be safe for concurrent use.
 	Labels Labels
-	// Compact reports whether all peers support protocol.CompactReplication; by default they don't. It is called for each
-	// message, and must be safe for concurrent use.
-	Compact func() bool
 	// Beats is shared with the node's Receiver; the default is for tests without heartbeats.
 	Beats *Beats
 	// MaxRefs is the limit for indexes of references; by default the maximum. The peer may have a lower one.
@@ -64,9 +61,6 @@ func (o *Options) EnsureDefaults() {
 	o.MaxBytes = cmp.Or(o.MaxBytes, 64<<20)
 	o.Timeout = cmp.Or(o.Timeout, 10*time.Second)
 	o.OpenTimeout = cmp.Or(o.OpenTimeout, 3*time.Second)
-	if o.Compact == nil {
-		o.Compact = func() bool { return false }
-	}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}

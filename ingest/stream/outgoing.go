@@ -25,7 +25,6 @@ type outgoing struct {
 	conn    OutConn
 	queue   *queue
 	labels  Labels
-	compact func() bool
 	line    *line
 	metrics *peerMetrics
 
@@ -41,7 +40,7 @@ type outgoing struct {
 
 func newOutgoing(s *Sender, conn OutConn, l *line, refs uint32) *outgoing {
 	return &outgoing{
-		conn: conn, queue: s.queue, labels: s.opts.Labels, compact: s.opts.Compact, line: l, metrics: s.metrics,
+		conn: conn, queue: s.queue, labels: s.opts.Labels, line: l, metrics: s.metrics,
 		known: table[sentValue]{limit: refs},
 	}
 }
@@ -108,7 +107,7 @@ func (o *outgoing) begun() {
 
 	// Hints are older than the samples around them, so they would spoil what the compact format has learnt about a series.
 	o.format = plainFormat
-	if !o.hints && o.compact() {
+	if !o.hints {
 		o.format = compactFormat
 	}
 

@@ -45,9 +45,6 @@ func start(t testing.TB, o Options, ro ReceiverOptions, store *fakeStore, fault 
 	if o.Labels == nil {
 		o.Labels = labelsOf
 	}
-	if o.Compact == nil {
-		o.Compact = func() bool { return true }
-	}
 	senders, err := NewSenders(o)
 	require.NoError(t, err)
 	h.receiver, err = NewReceiver(gathered(store), ro)
@@ -212,9 +209,7 @@ func testOracle(t *testing.T, seed uint64) {
 		}
 		return true
 	}
-	var messages atomic.Int64
-	mostlyCompact := func() bool { return messages.Add(1)%4 != 0 }
-	h := start(t, Options{MaxFrames: 50, Compact: mostlyCompact}, ReceiverOptions{InFlightBytes: 1 << 17}, store, fault)
+	h := start(t, Options{MaxFrames: 50}, ReceiverOptions{InFlightBytes: 1 << 17}, store, fault)
 	stores := []*fakeStore{store}
 	clock := int64(1)
 	for i := range 200 {

@@ -39,7 +39,7 @@
 // journal remembers where each life ended. A stamp of another life, or beyond the end of its own, is unknown: anything may have
 // changed since.
 //
-// A journal is volatile until Persist is called, because release 0.4.0 can't read these records. Its stamps stay valid then.
+// A journal is volatile until Persist is called, which a full disk postpones. Its stamps stay valid then.
 //
 // Log and Journal are safe for concurrent use.
 package changes

@@ -39,7 +39,7 @@ type History struct {
 
 // Journal records changes with their causes, and can be recovered from the WAL.
 type Journal struct {
-	// salt sets the stamps of History apart from those of Writes, which alone survive SaveWrites. It is even.
+	// salt sets the stamps of History apart from those of Writes, which alone ResumeWrites continues. It is even.
 	salt uint64
 	// fromOrigin says that the store was empty when the journal began.
 	fromOrigin bool

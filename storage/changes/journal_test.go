@@ -5,6 +5,7 @@ import (
 	"hash/crc32"
 	"math"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"testing"
 	"time"
@@ -81,27 +82,28 @@ func TestJournalMissesNothing(t *testing.T) {
 	}
 }
 
-func TestResumedWrites(t *testing.T) {
-	w := NewJournal(false)
-	write(w, 0)
-	before, _ := w.Writes(Stamp{})
-	for at := int64(1); at < 1e11; at *= 7 { // The oldest times move to wider buckets.
-		write(w, at, -at)
-	}
-	_, want := w.Writes(before)
-	saved := w.SaveWrites()
-	write(w, 5) // This is lost when the disk is rolled back.
-	beyond, _ := w.Writes(before)
+// savedWrites returns what release 0.4.0 saves after two writes, and the stamp between them.
+func savedWrites(t testing.TB) ([]byte, Stamp) {
+	saved, err := os.ReadFile("testdata/v1/writes")
+	require.NoError(t, err)
+	return saved, Stamp{Life: 0x995e5cad5895e67f, Count: 1}
+}
 
+func TestResumedWrites(t *testing.T) {
+	const secondWrite = 1_699_999_260_000
+	saved, before := savedWrites(t)
 	resumed, err := ResumeWrites(saved, time.Unix(1, 0))
 	require.NoError(t, err)
 	now, written := resumed.Writes(before)
 	require.Equal(t, before.Life, now.Life)
-	require.Equal(t, want, written)
-	write(resumed, 2e11)
+	require.Equal(t, []series.Span{{Mint: secondWrite, Maxt: secondWrite + 999}}, written)
+
+	// If the disk was rolled back, a reader has a stamp beyond the saved ones.
+	beyond := Stamp{Life: before.Life, Count: before.Count + 10}
+	write(resumed, 2e12)
 	for _, since := range []Stamp{now, beyond} {
 		_, written = resumed.Writes(since)
-		require.Equal(t, []series.Span{{Mint: 2e11, Maxt: 2e11 + 999}}, written)
+		require.Equal(t, []series.Span{{Mint: 2e12, Maxt: 2e12 + 999}}, written)
 	}
 
 	for i := range saved {
@@ -115,14 +117,12 @@ func TestResumedWrites(t *testing.T) {
 }
 
 func FuzzResumeWrites(f *testing.F) {
-	w := NewJournal(false)
-	write(w, 0, 1e9)
-	saved := w.SaveWrites()
+	saved, stamp := savedWrites(f)
 	f.Add(saved[:len(saved)-crc32.Size])
 	f.Fuzz(func(t *testing.T, body []byte) {
 		if w, err := ResumeWrites(binary.LittleEndian.AppendUint32(body, crc32.ChecksumIEEE(body)), time.Unix(0, 0)); err == nil {
-			_, err = ResumeWrites(w.SaveWrites(), time.Unix(0, 0))
-			require.NoError(t, err)
+			_, written := w.Writes(stamp)
+			require.False(t, slices.ContainsFunc(written, func(s series.Span) bool { return s.Mint > s.Maxt }))
 		}
 	})
 }

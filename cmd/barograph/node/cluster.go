@@ -20,7 +20,6 @@ import (
 	"github.com/barograph-db/barograph/cluster/horizon"
 	"github.com/barograph-db/barograph/cluster/move"
 	"github.com/barograph-db/barograph/cluster/placement"
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cluster/recovery"
 	"github.com/barograph-db/barograph/cluster/repair"
 	"github.com/barograph-db/barograph/cluster/rescue"
@@ -182,7 +181,6 @@ func (n *Node) openMember(db *storage.DB, lastLoss *losses.Latest, id placement.
 	r.beats = stream.NewBeats(r.router.Epoch, r.outbox.Keeps)
 	if r.senders, err = stream.NewSenders(stream.Options{
 		Labels: r.router.Labels, Beats: r.beats, Logger: r.cluster.PeerLogger(), Registerer: n.registry,
-		Compact: func() bool { return r.cluster.AllSupport(protocol.CompactReplication) },
 	}); err != nil {
 		return nil, err
 	}

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/barograph-db/barograph/cluster/placement"
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/forward"
 )
@@ -31,9 +30,8 @@ func (r *member) openForwarding() (err error) {
 	})
 	r.forwarder, err = forward.New(forward.Options{
 		Self: c.Self(), Placements: r.router, Allowance: r.node.admission.Allowance, Registerer: r.node.registry,
-		Healthy:  func(id placement.NodeID) bool { return c.Alive(id) && !r.lacking.Silent(id) && r.node.fitness.Fit(id) },
-		Compress: func() bool { return c.AllSupport(protocol.CompressedForwarding) },
-		Call:     coordinator.Register(c),
+		Healthy: func(id placement.NodeID) bool { return c.Alive(id) && !r.lacking.Silent(id) && r.node.fitness.Fit(id) },
+		Call:    coordinator.Register(c),
 	})
 	return err
 }

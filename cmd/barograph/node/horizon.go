@@ -4,7 +4,6 @@ import (
 	"math"
 
 	"github.com/barograph-db/barograph/cluster/horizon"
-	"github.com/barograph-db/barograph/cluster/protocol"
 )
 
 // openHorizon creates the tracker of the samples that replicas lack for good.
@@ -13,7 +12,7 @@ func (r *member) openHorizon() {
 	r.horizon = horizon.Open(horizon.Options{
 		Peers: r.cluster, Oldest: r.db.OldestRetained, Retention: n.retention.Longest,
 		SizeLimited: n.retention.MaxBytes() > 0, JustUpgraded: n.afterUnmarkedRelease,
-		ExpectsFile: n.expectsFiles, ReportedLoss: r.lastLoss.ReportedBefore(), MayChecksum: n.gate(protocol.StateChecksums),
+		ExpectsFile: n.expectsFiles, ReportedLoss: r.lastLoss.ReportedBefore(),
 		Dir: n.cfg.Storage.Path, FS: n.cfg.disk, Clock: n.clock, Logger: n.logger,
 	})
 	r.cluster.OnRemoval(r.horizon.Removed)

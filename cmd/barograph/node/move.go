@@ -10,7 +10,6 @@ import (
 	"github.com/barograph-db/barograph/cluster/completeness"
 	"github.com/barograph-db/barograph/cluster/move"
 	"github.com/barograph-db/barograph/cluster/placement"
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/storage"
 	"github.com/barograph-db/barograph/storage/chunk"
@@ -24,8 +23,6 @@ func (r *member) newMover(engine *querier.Engine) (err error) {
 		Clock: r.node.clock,
 		Self:  c.Self(), Placement: c.Placement, Changed: c.Changed, Fenced: c.Fenced, Gaps: r.ownGaps, Filled: c.Filled,
 		Copy: r.copyShards, Extents: engine.Shards().Extents,
-		MaySavePosition: func() bool { return c.AllSupport(protocol.ResumableMoves) },
-		MayChecksum:     r.node.gate(protocol.StateChecksums),
 		Report: func(p move.Progress) {
 			f := cluster.Filling(p)
 			if err := c.PublishFilling(f); err != nil {

@@ -7,7 +7,6 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/completeness"
 	"github.com/barograph-db/barograph/cluster/placement"
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cluster/repair"
 	"github.com/barograph-db/barograph/ingest/outbox"
 	"github.com/barograph-db/barograph/querier/plan"
@@ -45,7 +44,7 @@ func (r *member) newRepairer() (err error) {
 			}
 			return errors.Join(errs...)
 		},
-		Throttle: r.throttle, ExpectsFile: r.node.expectsFiles, MayChecksum: r.node.gate(protocol.StateChecksums),
+		Throttle: r.throttle, ExpectsFile: r.node.expectsFiles,
 		Dir: r.node.cfg.Storage.Path, FS: r.node.cfg.disk, Logger: r.node.logger, Registerer: r.node.registry,
 	}); err != nil {
 		return err

@@ -11,7 +11,6 @@ import (
 	"github.com/barograph-db/barograph/cluster/detach"
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cluster/upgrade"
 	"github.com/barograph-db/barograph/cluster/vote"
 	"github.com/barograph-db/barograph/cmd/barograph/access"
@@ -217,11 +216,6 @@ func (n *Node) storageOptions() storage.Options {
 		WALSync:          mode,
 		WALSegmentBytes:  n.cfg.segment,
 		Retention:        time.Duration(config.UnlimitedRetention), // until the Keeper has seen the data
-		MayFold:          n.gate(protocol.Downsampling),
-		MayPackStarts:    n.gate(protocol.Deltas),
-		DurableChanges:   n.gate(protocol.ChangeLog),
-		MaySummarize:     n.gate(protocol.PartSummaries),
-		MayUseBands:      n.gate(protocol.Bands),
 		OpenTables:       server.TableLimit(),
 		MayDrop:          n.mayDrop,
 		OutOfOrderWindow: time.Duration(n.cfg.Storage.OutOfOrderWindow),

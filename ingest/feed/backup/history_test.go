@@ -15,7 +15,6 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/ingest/feed/backup/archive"
 	"github.com/barograph-db/barograph/storage/changes"
@@ -32,45 +31,41 @@ func (w *world) backedUp() {
 	require.True(w.t, w.now(0).Complete)
 }
 
-// A cluster whose disks are rolled back continues from the newest backup, in either format. That keeps the samples which the
+// A cluster whose disks are rolled back continues from the newest backup. That keeps the samples which the
 // cluster lacks, although newer ones outnumber them, and although the cluster uses the numbers of deletions again.
 func TestRollback(t *testing.T) {
-	for _, version := range []uint8{protocol.Current, protocol.Backups} {
-		inWorld(t, 2, func(w *world) {
-			w.peers.SetVersion(version)
-			w.backedUp()
-			w.delete(seriesName(0), past(2*days, 0))
-			old := w.copyDisk()
-			w.live(10 * time.Minute)
-			w.write(time.Now().Add(-days - time.Minute))
-			w.delete(seriesName(1), past(2*days, days))
-			w.delete(seriesName(2), past(2*days, days))
-			w.now(0)
-			lost := w.truth()
+	inWorld(t, 2, func(w *world) {
+		w.backedUp()
+		w.delete(seriesName(0), past(2*days, 0))
+		old := w.copyDisk()
+		w.live(10 * time.Minute)
+		w.write(time.Now().Add(-days - time.Minute))
+		w.delete(seriesName(1), past(2*days, days))
+		w.delete(seriesName(2), past(2*days, days))
+		w.now(0)
+		lost := w.truth()
 
-			w.putDisk(old)
-			w.write(time.Now().Add(-days - 2*time.Minute))
-			w.delete(seriesName(3), past(3*days, 0))
-			delete(lost, seriesName(3))
-			w.startAll()
-			require.Len(w.t, w.now(0).Warnings, 1)
-			w.live(4 * time.Hour)
-			w.now(0)
-			want := lost.with(w.truth())
-			w.requireSame(want, w.restored(math.MaxInt64))
-			require.NotNil(w.t, w.status().Loss)
-			require.Equal(w.t, version == protocol.Current, w.manifests().Last().Number > 0)
+		w.putDisk(old)
+		w.write(time.Now().Add(-days - 2*time.Minute))
+		w.delete(seriesName(3), past(3*days, 0))
+		delete(lost, seriesName(3))
+		w.startAll()
+		require.Len(w.t, w.now(0).Warnings, 1)
+		w.live(4 * time.Hour)
+		w.now(0)
+		want := lost.with(w.truth())
+		w.requireSame(want, w.restored(math.MaxInt64))
+		require.NotNil(w.t, w.status().Loss)
 
-			w.locked(func() {
-				w.mu.samples = want
-				w.logLocked(changes.Added, series.Always())
-			})
-			w.now(0)
-			require.Empty(w.t, w.now(0).Warnings)
-			require.Nil(w.t, w.status().Loss)
-			w.requireCurrent()
+		w.locked(func() {
+			w.mu.samples = want
+			w.logLocked(changes.Added, series.Always())
 		})
-	}
+		w.now(0)
+		require.Empty(w.t, w.now(0).Warnings)
+		require.Nil(w.t, w.status().Loss)
+		w.requireCurrent()
+	})
 }
 
 // A cluster that was rolled back must not apply a deletion again that the catalog has lost, because that would hide the samples
@@ -379,7 +374,7 @@ func TestBackupOfRelease030(t *testing.T) {
 		require.Len(w.t, saved[seriesName(0)], 5)
 		require.Len(w.t, w.restored(deletion.Before)[seriesName(2)], 5)
 
-		// The nodes are upgraded one by one, with the state that the release has left.
+		// The nodes start with the state that the release has left.
 		old, err := json.Marshal(map[string]any{"manifest": newest, "began": released[0].Time, "completeAt": m.CompleteAt, "epoch": 1})
 		require.NoError(w.t, err)
 		w.nodes[0].SetDown(false)
@@ -387,16 +382,12 @@ func TestBackupOfRelease030(t *testing.T) {
 		require.NoError(w.t, err)
 		w.record(seriesName(2), deletion.Span)
 		w.locked(func() { w.mu.samples = saved })
-		w.peers.SetVersion(protocol.Backups)
 		w.startAll()
-		for version := 1; version <= 2; version++ {
-			w.live(time.Minute)
-			require.Empty(w.t, w.now(0).Warnings)
-			w.requireCurrent()
-			require.Equal(w.t, version, w.newest().Version)
-			require.Equal(w.t, m.Days[0], w.newest().Days[0], "an unchanged day was copied again")
-			w.peers.SetVersion(protocol.Current)
-		}
+		w.live(time.Minute)
+		require.Empty(w.t, w.now(0).Warnings)
+		w.requireCurrent()
+		require.Equal(w.t, 2, w.newest().Version)
+		require.Equal(w.t, m.Days[0], w.newest().Days[0], "an unchanged day was copied again")
 		require.Equal(w.t, released, w.cluster().Entries[:len(released)])
 		require.Len(w.t, w.restored(deletion.Before)[seriesName(2)], 5)
 		names, err := w.fs.List("/backup/" + w.archive.Path("manifests"))

@@ -8,7 +8,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/ingest/feed/backup/archive"
 	"github.com/barograph-db/barograph/storage/chunk"
@@ -17,27 +16,24 @@ import (
 
 // A deletion excuses only the samples that it matches, also if it is carried out before the loss is noticed.
 func TestDeletionAfterALoss(t *testing.T) {
-	for _, version := range []uint8{protocol.Current, protocol.Backups} {
-		inWorld(t, 2, func(w *world) {
-			w.peers.SetVersion(version)
-			w.backedUp()
-			w.delete(seriesName(0), past(3*days, days))
-			require.Empty(w.t, w.now(0).Warnings, "a deletion is no loss")
+	inWorld(t, 2, func(w *world) {
+		w.backedUp()
+		w.delete(seriesName(0), past(3*days, days))
+		require.Empty(w.t, w.now(0).Warnings, "a deletion is no loss")
 
-			want := w.truth()
-			w.remove(seriesName(1), past(3*days, days))
-			w.delete("other", series.Always())
-			w.delete(seriesName(1), past(days-time.Minute, 0))
-			want[seriesName(1)] = want[seriesName(1)][:25]
-			require.Contains(w.t, w.now(0).Warnings[0], "the cluster has lost samples between 1999-12-30T04:00:00Z and ")
-			w.requireSame(want, w.restored(math.MaxInt64))
+		want := w.truth()
+		w.remove(seriesName(1), past(3*days, days))
+		w.delete("other", series.Always())
+		w.delete(seriesName(1), past(days-time.Minute, 0))
+		want[seriesName(1)] = want[seriesName(1)][:25]
+		require.Contains(w.t, w.now(0).Warnings[0], "the cluster has lost samples between 1999-12-30T04:00:00Z and ")
+		w.requireSame(want, w.restored(math.MaxInt64))
 
-			w.record(seriesName(1), series.Always()) // The operator gives them up.
-			require.Empty(w.t, w.now(0).Warnings)
-			require.Nil(w.t, w.status().Loss)
-			w.requireCurrent()
-		})
-	}
+		w.record(seriesName(1), series.Always()) // The operator gives them up.
+		require.Empty(w.t, w.now(0).Warnings)
+		require.Nil(w.t, w.status().Loss)
+		w.requireCurrent()
+	})
 }
 
 // A deletion is recorded when all nodes have carried it out, which may take minutes.

@@ -13,7 +13,6 @@ import (
 	"github.com/prometheus/common/version"
 
 	"github.com/barograph-db/barograph/cluster/placement"
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/ingest/feed/backup/archive"
@@ -256,19 +255,13 @@ func (s *session) putManifest(ctx context.Context, m *archive.Manifest, resolve 
 		return parent, fmt.Errorf("%s: %w", s.archive.Path(parent.Key), bucket.ErrNotFound)
 	}
 	m.Time = s.now()
-	switch last := h.Last(); {
-	case last.Number > 0:
-		p.link(m, h, parent, resolve)
-		if found {
-			m.Foreign = h.Foreign(h.Line(parent, s.last.Foreign...))
-		}
-	case s.opts.Peers.AllSupport(protocol.NumberedBackups):
-		p.link(m, h, parent, resolve)
+	p.link(m, h, parent, resolve)
+	if last := h.Last(); last.Number == 0 {
 		if err := s.archive.PutMarker(ctx, max(m.Time-1, last.Time+1)); err != nil {
 			return parent, err
 		}
-	default:
-		m.Time = max(m.Time, last.Time+1)
+	} else if found {
+		m.Foreign = h.Foreign(h.Line(parent, s.last.Foreign...))
 	}
 	e, size, err := s.archive.PutManifest(ctx, m, func(e archive.Entry) error {
 		p.Pending = append(p.Pending[max(len(p.Pending)+1-maxPending, 0):], e.Key)
