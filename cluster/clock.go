@@ -87,7 +87,7 @@ func (c *Cluster) watchClock() {
 // asks other nodes for the time.
 //
 // The response has the node's wall clock. If the request is not empty, the cluster's time follows, provided that it is confirmed.
-// Both are in Unix microseconds. Releases up to 0.5.0 send empty requests, and ignore the content of others.
+// Both are in Unix microseconds.
 const (
 	timeMethod = "cluster.time"
 	timeBytes  = 8
@@ -114,10 +114,9 @@ func (c *Cluster) Times(ctx context.Context) (earliest, latest time.Time) {
 	own := c.Now()
 	ahead, silent := []time.Duration{0}, false
 	for _, a := range list {
-		switch {
-		case a.err == nil:
+		if a.err == nil {
 			ahead = append(ahead, a.wall.Now().Sub(own))
-		case rpc.CodeOf(a.err) != rpc.NotFound: // Older versions do not have this method.
+		} else {
 			silent = true
 		}
 	}

@@ -137,7 +137,6 @@ func New(opts Options) (*Cluster, error) {
 	if c.group, err = consensus.Open(consensus.Options{
 		ID: opts.Node.ID, Dir: opts.FS.PathJoin(opts.Dir, raftDir), FS: opts.FS,
 		States:   c.states(),
-		Protocol: opts.Protocol,
 		Listener: listener,
 		Dial: func(ctx context.Context, s consensus.Server) (net.Conn, error) {
 			return dial(ctx, rpc.Peer{ID: s.ID, Addr: s.Addr})

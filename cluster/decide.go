@@ -110,8 +110,6 @@ type wanted struct {
 	moves int
 	// sound is set if no node lacks acknowledged samples.
 	sound bool
-	// forwarding is set if all nodes support protocol.Forwarding.
-	forwarding bool
 }
 
 // decisionInput is what the result of decide depends on.
@@ -179,10 +177,8 @@ func decide(now time.Time, p *placement.Placement, clusterID placement.NodeID, m
 			}
 		}
 	}
-	if want.forwarding {
-		if s, ok := try(p.StartForwarding(), nil, "all nodes are upgraded: from now on only replicas coordinate writes"); ok {
-			return s, true
-		}
+	if s, ok := try(p.StartForwarding(), nil, "the cluster is from release 0.2.0 or earlier: from now on only replicas coordinate writes"); ok {
+		return s, true
 	}
 	if s, ok := try(p.Release(handedOff(members)), nil, "former replicas have delivered their hints"); ok {
 		return s, true

@@ -35,7 +35,7 @@
 //
 //	a living node is new, or has changed       Join, of all new nodes in one epoch
 //	a node was dead for the hold time          Lose
-//	all nodes support forwarding               StartForwarding
+//	the placement is from before forwarding    StartForwarding
 //	former replicas have handed off hints      Release
 //	the replication factor has changed         SetFactor
 //	moves can start                            Next

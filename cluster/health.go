@@ -34,7 +34,7 @@ type NodeHealth struct {
 	DataBytes int64
 	// AccessControl is set if its HTTP ports check users and roles, and ClusterTLS if it uses TLS with other nodes.
 	AccessControl, ClusterTLS bool
-	// ExternalLabels is a text that is equal on nodes with the same external labels. It is empty for earlier releases.
+	// ExternalLabels is a text that is equal on nodes with the same external labels.
 	ExternalLabels string
 }
 

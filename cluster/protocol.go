@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"slices"
 
 	"github.com/barograph-db/barograph/cluster/consensus"
 	"github.com/barograph-db/barograph/cluster/gossip"
@@ -18,32 +17,12 @@ func (c *Cluster) Version() uint8 {
 	if !c.isNew {
 		version = max(version, c.opts.Cached.For(c.opts.Name))
 	}
-	if p := c.Placement(); p != nil && p.Forwarding {
-		version = max(version, protocol.Forwarding)
-	}
 	return min(version, c.opts.Protocol)
 }
 
 // AllSupport reports whether the cluster uses a version of the protocol, or a later one.
 func (c *Cluster) AllSupport(version uint8) bool {
-	switch {
-	case c.Placement() == nil:
-		return false
-	case version <= c.Version():
-		return true
-	case version > protocol.Inferred:
-		return false
-	}
-
-	// This is an upgrade from a release before 0.4.0, whose nodes start to use a version as soon as all announce it. The first
-	// command that needs the version then proves it.
-	return !slices.ContainsFunc(c.Releases(), func(n upgrade.Node) bool { return n.Protocol < version })
-}
-
-// Supports reports whether a node is known to support a version of the protocol.
-func (c *Cluster) Supports(id placement.NodeID, version uint8) bool {
-	m, _ := c.member(id)
-	return m.Protocol >= version
+	return c.Placement() != nil && version <= c.Version()
 }
 
 // Group returns this node's member of the Raft group.
@@ -96,10 +75,6 @@ func (c *Cluster) recordFirstVersion(ctx context.Context, members []member) erro
 	if c.brings() { // A standalone node that could still go back to an earlier release keeps that choice.
 		version = min(version, max(c.opts.Cached.Version, protocol.Oldest))
 	}
-	if version < protocol.Recorded {
-		return nil
-	}
-
 	_, err := c.Propose(ctx, protocol.StateName, protocol.Command(version))
 	return err
 }

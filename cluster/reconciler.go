@@ -14,7 +14,6 @@ import (
 	"github.com/barograph-db/barograph/cluster/consensus"
 	"github.com/barograph-db/barograph/cluster/gossip"
 	"github.com/barograph-db/barograph/cluster/placement"
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -188,7 +187,7 @@ func (c *Cluster) reconcile(ctx context.Context, o observation) {
 	}
 	c.verifyNewcomers(ctx, now, members)
 	c.appoint(ctx, now, members)
-	want := wanted{factor: o.factor, hold: c.Hold(), moves: c.opts.Moves, sound: sound, forwarding: c.AllSupport(protocol.Forwarding)}
+	want := wanted{factor: o.factor, hold: c.Hold(), moves: c.opts.Moves, sound: sound}
 	q := newDecisionInput(time.Now(), now.placement, now.clusterID, members, want)
 	if q.equal(c.reconciler.rest) {
 		return

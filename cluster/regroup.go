@@ -3,13 +3,9 @@ package cluster
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/barograph-db/barograph/cluster/placement"
-	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -44,36 +40,17 @@ func (c *Cluster) RegroupPlan() (RegroupPlan, error) {
 	if p == nil {
 		return RegroupPlan{}, ErrNoCluster
 	}
-	plan, err := planRegroup(p, c.allHealth())
-	return plan, c.withOutdatedNodes(err)
+	return planRegroup(p, c.allHealth())
 }
 
 // Regroup starts or resumes moving replicas so that each node shares shards with few others.
 func (c *Cluster) Regroup(ctx context.Context) error {
-	return c.withOutdatedNodes(c.change(ctx, (*placement.Placement).Regroup))
+	return c.change(ctx, (*placement.Placement).Regroup)
 }
 
 // PauseRegroup cancels the moves of Regroup. Lost replicas are still restored, and nodes are still added and drained.
 func (c *Cluster) PauseRegroup(ctx context.Context) error {
 	return c.change(ctx, (*placement.Placement).Pause)
-}
-
-// withOutdatedNodes adds the nodes that are not upgraded to placement.ErrNotUpgraded. It returns other errors unchanged.
-func (c *Cluster) withOutdatedNodes(err error) error {
-	if !errors.Is(err, placement.ErrNotUpgraded) {
-		return err
-	}
-	var names []string
-	for _, n := range c.Placement().Nodes {
-		if m, _ := c.member(n.ID); m.Protocol < protocol.Forwarding {
-			names = append(names, n.Name)
-		}
-	}
-	if len(names) == 0 {
-		return fmt.Errorf("%w: the Raft leader has not confirmed that yet; try again in a few seconds", err)
-	}
-	slices.Sort(names)
-	return fmt.Errorf("%w: upgrade or remove %s", err, strings.Join(names, ", "))
 }
 
 func planRegroup(p *placement.Placement, vitals map[placement.NodeID]NodeHealth) (RegroupPlan, error) {

@@ -59,7 +59,7 @@ func TestRegroupIsRecommended(t *testing.T) {
 
 // The leader switches the layout by itself only if that moves nothing.
 func TestLeaderGroupsIfFree(t *testing.T) {
-	want := wanted{hold: time.Minute, moves: 32, forwarding: true}
+	want := wanted{hold: time.Minute, moves: 32}
 	s, ok := decide(time.Now(), scattered(t, 3).StartForwarding(), placement.NodeID{9}, nil, want)
 	require.True(t, ok)
 	require.Equal(t, placement.Grouped, s.next.Layout)

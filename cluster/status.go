@@ -36,7 +36,7 @@ type Status struct {
 	Thin       int `json:"thin"`
 	Unwritable int `json:"unwritable"`
 	Unreadable int `json:"unreadable"`
-	// Layout is scattered, grouped, or paused while regrouping is. It is missing with older versions.
+	// Layout is scattered, grouped, or paused while regrouping is.
 	Layout string `json:"layout,omitempty"`
 	// RegroupRecommended is set if regrouping is possible, and would leave fewer pairs of nodes that share a shard.
 	RegroupRecommended bool `json:"regroupRecommended,omitempty"`
@@ -44,7 +44,7 @@ type Status struct {
 	Zones []ZoneStatus `json:"zones,omitempty"`
 	// Standby is nil unless the cluster has barograph.follow.
 	Standby *StandbyStatus `json:"copy,omitempty"`
-	// Upgrade is nil until the node has joined its cluster, and with older versions.
+	// Upgrade is nil until the node has joined its cluster.
 	Upgrade *upgrade.Status `json:"upgrade,omitempty"`
 }
 

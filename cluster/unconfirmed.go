@@ -6,7 +6,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/placement"
 )
 
-// unconfirmedKey has the format of gapsKey. It is a separate entry because releases before 0.6.0 would fail queries for its gaps.
+// unconfirmedKey has the format of gapsKey.
 const unconfirmedKey = "unconfirmed"
 
 // PublishUnconfirmed publishes this node's gaps of the kind placement.Unconfirmed, and replaces those published before. Calls must

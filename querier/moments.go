@@ -35,8 +35,7 @@ func (s *silence) lasts(now time.Time) bool { return now.UnixNano() < s.until.Lo
 // checkedNodes returns the nodes that are asked for changes since the stamps of a cache entry: those that its samples
 // were read from, and this one, which costs no call.
 //
-// A node of an older release does not report that it has begun to miss writes, so only the other replicas would show
-// these changes. Until the cluster is upgraded, all nodes are asked.
+// Until a cluster of release 0.2.0 has begun to forward, all nodes are asked.
 func checkedNodes(view plan.View, before cache.Stamps) []plan.Node {
 	nodes := view.Nodes()
 	if !view.Upgraded() {

@@ -18,9 +18,7 @@ import (
 //	                             none resolves, and recording rules wait           and then all rules run
 //
 // A group that has no alert that could fire meanwhile simply waits. Any other group goes ahead without its recording rules, and
-// the ledger has the first timestamp that they lack (ledger.Group.Deferred). Nodes of release 0.3.0 wait until Over with all their
-// groups, and would skip the deferred timestamps of a group that they take over. So while there is such a node, groups that have
-// recording rules wait too.
+// the ledger has the first timestamp that they lack (ledger.Group.Deferred).
 
 const (
 	// maxPause is the longest time for which all rules wait for senders that are still delivering.
@@ -48,10 +46,10 @@ func withBacklog(now int64, o ledger.Outage, a arrival.Report, grace gracePeriod
 		now-o.End >= max(grace.length.Milliseconds(), maxWaitRatio*(o.End-o.Begin+arrival.Lead.Milliseconds())):
 		o.Over = now
 	case o.Resumed == 0 && a.Late >= min(complete, o.End+maxPause.Milliseconds()):
-		o.Resumed, o.Mixed = now, !a.Follows
+		o.Resumed = now
 		o.Until = backlogDeadline(o, a, quiet)
 	case o.Resumed != 0 && until-o.Until >= signs.Milliseconds():
-		o.Until, o.Mixed = until, !a.Follows
+		o.Until = until
 	}
 	return o
 }
@@ -81,8 +79,7 @@ func records(g *rules.Group) bool {
 // goesAhead reports whether the group is evaluated although the backlog of an outage is still arriving. The rules of a global group
 // would fail, since this region counts as missing.
 func (u *runner) goesAhead(o *ledger.Outage) bool {
-	return o.Resumed != 0 && u.group.Mode != rules.Global && slices.ContainsFunc(u.group.Rules, firesEarly) &&
-		(!o.Mixed || u.deferred != 0 || !records(u.group))
+	return o.Resumed != 0 && u.group.Mode != rules.Global && slices.ContainsFunc(u.group.Rules, firesEarly)
 }
 
 // waitedFor returns for how long rules have waited for the samples of an outage, if a group that is at a timestamp may still be

@@ -314,26 +314,3 @@ func TestWaitForABacklogEnds(t *testing.T) {
 		})
 	}
 }
-
-// A node of release 0.3.0 waits until an outage is over, and then continues after the group's last timestamp. So no timestamp may
-// be deferred while there is such a node.
-func TestBacklogWithAnOlderNode(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		s := newBacklogScene(t, 3, backlogRules+chainedRules, nil, &laggard{speed: 1.2, node: 1})
-		s.mu.Lock()
-		s.nodes[2].old = true
-		s.mu.Unlock()
-		s.deliver(6 * time.Minute)
-		s.setLocal(time.Hour)
-		s.deliver(time.Minute)
-		require.NotEmpty(t, s.told("Alone"))
-		view, _ := s.nodes[0].ledger.View()
-		require.NotNil(t, view.Waiting())
-		require.False(t, slices.ContainsFunc(view.Groups, func(g *ledger.Group) bool { return g.Deferred != 0 }))
-		require.LessOrEqual(t, view.Version, ledger.OutagesVersion)
-		s.deliver(7 * time.Minute)
-		s.requireUnharmed()
-		s.requireFiring("Local")
-		s.requireFiring("Recorded")
-	})
-}

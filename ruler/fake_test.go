@@ -53,7 +53,6 @@ type node struct {
 	ledger *ledger.State
 	unread [][]byte // commands that are read before the next one
 	alive  bool
-	old    bool      // it reports arrivals as a node of release 0.3.0 does
 	since  time.Time // of its death
 	log    *arrival.Log
 	stop   context.CancelFunc
@@ -158,11 +157,7 @@ func (f *fleet) arrivals(but *node, from, to int64) (all []arrival.Report) {
 	defer f.mu.Unlock()
 	for _, n := range f.nodes {
 		if n != but && n.alive {
-			r := n.log.Report(time.Now().UnixMilli(), from, to)
-			if n.old {
-				r.Late, r.Gained, r.Follows = 0, 0, false
-			}
-			all = append(all, r)
+			all = append(all, n.log.Report(time.Now().UnixMilli(), from, to))
 		}
 	}
 	return all

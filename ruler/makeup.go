@@ -18,7 +18,7 @@ import (
 // may also read each other.
 
 // makeUpWindow is how long after a fill a group that has moved to another node is still made up for there. It also limits
-// the wait for inputs, which may be stuck, or on a node of release 0.5.0, which publishes no progress.
+// the wait for inputs, which may be stuck.
 const makeUpWindow = 15 * time.Minute
 
 // makeUp evaluates recording rules for the time in which samples were missing, until the next current evaluation is due.

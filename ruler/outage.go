@@ -166,7 +166,7 @@ func judge(now int64, v *ledger.View, a arrival.Report, grace gracePeriod) *ledg
 	if lived != 0 && since > lived {
 		o := ledger.Outage{Begin: lived, End: since}
 		if waiting != nil { // Nothing has been recorded since, and the same backlog is still to arrive.
-			o.Begin, o.Resumed, o.Mixed = min(o.Begin, waiting.Begin), waiting.Resumed, waiting.Mixed
+			o.Begin, o.Resumed = min(o.Begin, waiting.Begin), waiting.Resumed
 			o.Promotion = waiting.Promotion
 		}
 		if v.Alive.Quiet && a.Recent == 0 {

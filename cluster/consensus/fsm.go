@@ -23,7 +23,6 @@ type fsm struct {
 
 	// elected is the index of the last configuration that this node has applied. Raft has no method for it.
 	elected  atomic.Uint64
-	proven   atomic.Uint32 // see Group.Version
 	broken   error         // If set, nothing is applied any more.
 	failed   []*StateError // the states that have failed before Raft runs, in order
 	replayed uint64        // Open has applied the entries up to this one. Raft passes them again.
@@ -140,7 +139,6 @@ func (f *fsm) perform(l *raft.Log) (result, error) {
 	if !ok {
 		return nil, fmt.Errorf("apply entry %d: %w %q: does another node run a newer version?", l.Index, ErrUnknownState, name)
 	}
-	f.noteUsed(name)
 	if slices.ContainsFunc(f.failed, func(e *StateError) bool { return e.State == name }) {
 		return nil, nil
 	}
@@ -191,9 +189,6 @@ func (f *fsm) snapshotState(name string) (data []byte, err error) {
 }
 
 func (f *fsm) restoreState(name string, data []byte) error {
-	if len(data) > 0 {
-		f.noteUsed(name)
-	}
 	return guard(name, 0, func() error { return f.states[name].Restore(data) })
 }
 

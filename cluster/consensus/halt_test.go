@@ -106,9 +106,8 @@ func TestPanicHaltsTheGroup(t *testing.T) {
 func TestLaterVersionStopsTheGroup(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := newTestCluster(t)
-		r.tune = func(o *Options) { o.Protocol = protocol.Current }
 		x := r.bootstrap(1)
-		for _, version := range []uint8{protocol.Current, protocol.Release030} {
+		for _, version := range []uint8{protocol.Current, protocol.Oldest} {
 			_, err := x.Propose(t.Context(), protocol.StateName, protocol.Command(version))
 			require.NoError(t, err)
 			require.EqualValues(t, protocol.Current, x.Version())

@@ -43,9 +43,6 @@ type Options struct {
 	FS vfs.FS
 	// States by name. A name may have up to MaxName bytes.
 	States map[string]State
-	// Protocol is the highest protocol version of this node. From protocol.Recorded on, the group also has the state with the
-	// cluster's version. Optional.
-	Protocol uint8
 
 	// Listener accepts connections of other nodes. Run and Close close it.
 	Listener net.Listener

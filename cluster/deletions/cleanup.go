@@ -13,7 +13,7 @@ type Cleanups struct {
 	// Run frees the space of all deletions that this node has carried out.
 	Run func(context.Context) error
 	// Publish publishes the number up to which this node has finished all cleanups, which may be 0. Published returns those of
-	// all nodes. Nodes before 0.6.0 have none: they finish a cleanup as part of carrying it out.
+	// all nodes.
 	Publish   func(number uint64) error
 	Published func() map[placement.NodeID]uint64
 }

@@ -46,7 +46,7 @@ type Member struct {
 	State                        State
 	Since                        time.Time // When this node noticed the state.
 	Started                      time.Time // Start of its process, by its own clock.
-	// ClusterID is zero if the node has not found its cluster yet, or runs a release before 0.7.0.
+	// ClusterID is zero if the node has not found its cluster yet.
 	ClusterID placement.NodeID
 }
 

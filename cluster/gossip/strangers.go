@@ -159,13 +159,11 @@ func (p *Pool) checkClusterLocked(m Member) error {
 // checkJoin returns an error if the members that another node has sent in a join are those of another cluster.
 func (p *Pool) checkJoin(nodes []*memberlist.Node) error {
 	var theirs []Member
-	hasOldRelease := false // whose leader would never make this node Expect the cluster
 	for _, n := range nodes {
 		m, err := parseMember(n)
 		if err != nil || m.ID == p.opts.Node || n.State > memberlist.StateSuspect {
 			continue
 		}
-		hasOldRelease = hasOldRelease || m.Protocol < p.opts.Protocol && m.ClusterID == noCluster
 		if m.ClusterID != noCluster {
 			theirs = append(theirs, m)
 		}
@@ -179,7 +177,7 @@ func (p *Pool) checkJoin(nodes []*memberlist.Node) error {
 	}
 
 	isKnown := func(m Member) bool { return p.mu.members[m.ID].ID == m.ID }
-	isReported := hasOldRelease || p.transport.isAnswering(own.seeds) || slices.ContainsFunc(theirs, isKnown)
+	isReported := p.transport.isAnswering(own.seeds) || slices.ContainsFunc(theirs, isKnown)
 	switch isFree := own.id == noCluster || !own.isMember && p.alive.Load() <= 1; {
 	case isFree && isReported:
 		p.affiliateLocked(theirs[0].ClusterID)

@@ -28,7 +28,7 @@ type survey struct {
 	// holders are the nodes with complete replicas.
 	holders map[placement.NodeID]bool
 	alive   func(placement.NodeID) bool
-	// announced lacks the nodes of earlier releases, those that were shut down, and those that have been dead for long.
+	// announced lacks the nodes that were shut down, and those that have been dead for long.
 	announced map[placement.NodeID]*announcement
 	// retained is the start of the oldest day within this node's retention time.
 	retained int64

@@ -28,8 +28,7 @@ const (
 	maxRecordBytes = 64 << 10
 	// notice is how long a horizon is published before samples are dropped. Gossip needs a fraction of that.
 	notice = 3 * time.Second
-	// settleTime is how long horizons and their gaps are kept after a node has returned. A node of 0.5.0 does not announce the samples that it is
-	// flushing, and may start with a flush.
+	// settleTime is how long horizons and their gaps are kept after a node has returned.
 	settleTime = 5 * time.Second
 )
 

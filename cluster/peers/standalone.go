@@ -1,7 +1,6 @@
 package peers
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,7 +19,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/rpc"
 )
 
-// StandaloneOptions are the options of a Standalone. All but Protocol, Version and Registerer are required.
+// StandaloneOptions are the options of a Standalone. All but Version and Registerer are required.
 type StandaloneOptions struct {
 	ID   placement.NodeID
 	Name string
@@ -30,9 +29,8 @@ type StandaloneOptions struct {
 	// States are the replicated states, by name.
 	States          map[string]consensus.State
 	MaxCommandBytes int
-	// Protocol is the highest protocol version of the node; by default that of this program. Version is the one that the data
-	// directory is known to have without Raft.
-	Protocol, Version uint8
+	// Version is the protocol version that the data directory is known to have without Raft.
+	Version uint8
 
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
@@ -67,7 +65,6 @@ func OpenStandalone(opts StandaloneOptions) (_ *Standalone, err error) {
 	s.placement.Nodes[0].Name = opts.Name // The limit on its length is for clusters only.
 	s.group, err = consensus.Open(consensus.Options{
 		ID: opts.ID, Dir: opts.Dir, FS: opts.FS, States: opts.States, MaxCommandBytes: opts.MaxCommandBytes,
-		Protocol: cmp.Or(opts.Protocol, protocol.Current),
 		Listener: &idleListener{closed: make(chan struct{})},
 		Dial:     func(context.Context, consensus.Server) (net.Conn, error) { return nil, errStandalone },
 		Forward: func(context.Context, consensus.Server, []byte) ([]byte, error) {

@@ -32,7 +32,7 @@ func (l Layout) String() string {
 
 // Errors of Regroup and Pause.
 var (
-	ErrNotUpgraded   = errors.New("regrouping requires that all nodes are upgraded")
+	ErrNotUpgraded   = errors.New("the cluster has only just been upgraded; try again in a few seconds")
 	ErrNotRegrouping = errors.New("nothing to pause: the cluster is not regrouping")
 )
 

@@ -41,7 +41,7 @@ func Losses(states []string) (losses []string) {
 		}
 	}
 	if slices.ContainsFunc(states, IsMirrored) {
-		losses = append(losses, "Later backups follow this loss at once, and a standby after 24 hours if both sites run 0.6.0 or later. "+
+		losses = append(losses, "Later backups follow this loss at once, and a standby after 24 hours. "+
 			"Restore with --as-of and a time before the recovery, or promote the standby.")
 	}
 	return losses

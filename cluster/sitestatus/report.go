@@ -67,7 +67,7 @@ const Restarting = "restarting"
 
 // OtherSite is a site that barograph.follow names.
 type OtherSite struct {
-	// Name is empty if it runs a release before 0.5.0.
+	// Name is empty if a proxy blocks its status.
 	Name    string `json:"name"`
 	URL     string `json:"url"`
 	Primary bool   `json:"primary"`
@@ -77,8 +77,7 @@ type OtherSite struct {
 	Active  bool `json:"active,omitempty"`
 	Silent  bool `json:"silent,omitempty"`
 	Reaches bool `json:"reaches,omitempty"`
-	// LagSeconds is how far it is behind its primary, and EverySeconds how often it polls. They are 0 unless it is a standby that runs
-	// release 0.6.0 or later.
+	// LagSeconds is how far it is behind its primary, and EverySeconds how often it polls. They are 0 unless it is a standby.
 	LagSeconds   int64 `json:"lagSeconds,omitempty"`
 	EverySeconds int64 `json:"everySeconds,omitempty"`
 }

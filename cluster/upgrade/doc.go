@@ -10,5 +10,8 @@
 //
 // All nodes must be up for finalizing, because a node that is down may come back with any release.
 //
+// That spans one release. Data from before a finalized protocol.Oldest is converted at its first start, with no way back, so a
+// member refuses it until the operator confirms that the whole cluster was stopped (Start).
+//
 // A standalone node is a cluster of one. All methods may be called concurrently, and Run only once.
 package upgrade

@@ -256,8 +256,9 @@ func (f *Finalizer) finalizeIfDue(ctx context.Context) error {
 		return nil
 	}
 
-	// A new standalone node has its version before Raft has the number, and so does a cluster after a recovery.
-	if version := f.opts.Cluster.Version(); version >= protocol.Recorded && version > f.opts.Cluster.Group().Version() {
+	// A new standalone node has its version before Raft has the number, and so does a cluster after a recovery, or with data
+	// from before protocol.Oldest.
+	if version := f.opts.Cluster.Version(); version > f.opts.Cluster.Group().Version() {
 		return f.commit(ctx, version)
 	}
 

@@ -25,7 +25,7 @@ func TestStatus(t *testing.T) {
 		"a day after the last node": {func(*situation) {}, Status{FinalizesAt: tomorrow}},
 		"not right after a start":   {func(s *situation) { s.started = tomorrow }, Status{FinalizesAt: tomorrow.Add(10 * time.Minute)}},
 		"a node is down":            {func(s *situation) { s.nodes[1].Alive = false }, waiting},
-		"a node has gone back":      {func(s *situation) { s.nodes[1].Protocol = protocol.Release050 }, waiting},
+		"a node has gone back":      {func(s *situation) { s.nodes[1].Protocol = protocol.Oldest }, waiting},
 		"a node is still starting":  {func(s *situation) { delete(s.announcements, b) }, waiting},
 		"one node has the flag":     {func(s *situation) { s.announcements[b] = announcement{Manual: true} }, Status{Manual: true}},
 		"steps of all and of some": {
@@ -37,7 +37,7 @@ func TestStatus(t *testing.T) {
 		},
 	} {
 		s := situation{
-			version:       protocol.Release050,
+			version:       protocol.Oldest,
 			target:        protocol.Current,
 			nodes:         []Node{{ID: a, Name: "a", Protocol: protocol.Current, Alive: true}, {ID: b, Name: "b", Protocol: protocol.Current, Alive: true}},
 			announcements: map[placement.NodeID]announcement{a: {Since: noon.Add(-time.Hour)}, b: {Since: noon}},

@@ -8,7 +8,7 @@
 //	node c   replication factor 1, ...                              ─┘
 //
 // A value wins if more living nodes have it than there are nodes, living or not, with any one other value. So a tie keeps the value
-// in force, and a death never decides a vote. A node whose value is unknown, as with an earlier release, votes for the one in force.
+// in force, and a death never decides a vote. A node whose value is unknown votes for the one in force.
 // Rule files have their own summary in gossip, and are counted in the same way (see Wins).
 //
 // Nothing is stored, and Raft's leadership does not depend on any of it. docs/formats/gossip.md describes the entry. A Board may be

@@ -47,7 +47,7 @@ type list struct {
 	// Last is the number of the last deletion: they are numbered from 1 on.
 	Last   uint64    `json:"last"`
 	Recent []deleted `json:"recent"`
-	// Recovered is when a recovery of the Raft group has last deleted groups or silences, in ms. Release 0.5.0 ignores it.
+	// Recovered is when a recovery of the Raft group has last deleted groups or silences, in ms.
 	Recovered int64 `json:"recovered,omitempty"`
 }
 

@@ -23,8 +23,8 @@
 //	stamp = version u8 (1) | varint time in ms | uvarint deleted | uvarint n | (node 16 bytes | u64 life | uvarint count)...
 //
 // An acknowledged sample is on a quorum of replicas, so it is among the changes of the nodes that respond, provided that these
-// are enough. A node that does not respond keeps its old entry in the new stamp, and reports its changes later. Once the upgrade to
-// 0.5.0 is finalized, change logs survive restarts and crashes. If a node does not know its stamp, all times are unverified: a
+// are enough. A node that does not respond keeps its old entry in the new stamp, and reports its changes later. Change logs
+// survive restarts and crashes. If a node does not know its stamp, all times are unverified: a
 // reader compares them before it copies them.
 //
 // # Deletions

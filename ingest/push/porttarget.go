@@ -214,8 +214,7 @@ func position(jobs []*job.Config, t *job.Target) int {
 	return len(jobs)
 }
 
-// encodeTarget encodes what a view needs of a target. The result is a valid list without series, which older releases
-// leave alone.
+// encodeTarget encodes what a view needs of a target. The result is a valid list without series.
 func encodeTarget(t *job.Target) []byte {
 	b := labels.NewBuilder(group.NewView(t).TargetLabels())
 	b.Set(jobNameLabel, t.Config.JobName)

@@ -11,7 +11,7 @@ type NodeState struct {
 	Scrapes bool
 	// Discoveries has a Discovery for each service discovery of the node's jobs, in the order of their names.
 	Discoveries string
-	// Targets is set if the node can scrape all jobs. Older nodes set and read only this, and not Scrapes.
+	// Targets is set if the node can scrape all jobs.
 	Targets bool
 	// Groups is set if the node can keep groups of pushed metrics.
 	Groups bool

@@ -41,7 +41,7 @@ func (s *Sharing) GroupOwner(hash uint64) (placement.NodeID, bool) {
 }
 
 // OwnsGroup reports whether this node owns the group with this hash, and whether all nodes agree on the owners. After a pause
-// of the process they may not: nodes of older releases say so only by gossip.
+// of the process they may not.
 func (s *Sharing) OwnsGroup(hash uint64) (mine, agreed bool) {
 	now := time.Now()
 	owner, ok := s.GroupOwner(hash)

@@ -32,7 +32,7 @@ func (w *NodeState) Describe(jobs []Job) {
 
 // discovery returns the state of a node's discovery i.
 func (w NodeState) discovery(i int) Discovery {
-	if i >= len(w.Discoveries) { // Older nodes publish none, only that they know all targets.
+	if i >= len(w.Discoveries) { // It publishes at most maxDiscoveries.
 		return Found
 	}
 	return Discovery(w.Discoveries[i])

@@ -97,7 +97,7 @@ func (m metadataRequest) query() (MetadataQuery, error) {
 
 // targetsRequest asks another node for its targets.
 type targetsRequest struct {
-	// Undiscovered leaves out the discovered labels. Older nodes always send them.
+	// Undiscovered leaves out the discovered labels.
 	Undiscovered bool `json:"undiscovered,omitempty"`
 }
 

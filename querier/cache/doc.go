@@ -30,8 +30,7 @@
 //
 // That is enough because a node that was read either receives each later write or has a gap. The whole entry is dropped
 // when the view of the asking node changes, and also when a checked node's own gaps or placement change, which the
-// asking node may not know yet. Nodes of older releases don't report the latter, so all nodes are checked until the
-// cluster is upgraded.
+// asking node may not know yet.
 //
 // # Which samples a step depends on
 //

@@ -19,7 +19,7 @@ import (
 // gap only when it reaches the other one again. If this node reaches it sooner, the request tells it that it was away.
 
 const (
-	// needsHeader has the time range, in Unix milliseconds, without which a site is to decline. Release 0.5.0 ignores it.
+	// needsHeader has the time range, in Unix milliseconds, without which a site is to decline.
 	needsHeader = "Barograph-Needs"
 	needsFormat = "%d,%d"
 	// awayHeader says that the client had lost only this site during that time.

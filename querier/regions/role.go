@@ -20,7 +20,7 @@ const (
 	roleHeader   = "Barograph-Role"
 	roleCopy     = "copy"
 	rolePromoted = "promoted="
-	// activeHeader marks an active site. Earlier releases ignore it, and take a secondary for a standby.
+	// activeHeader marks an active site.
 	activeHeader = "Barograph-Active"
 )
 

@@ -149,7 +149,7 @@ func decodeSiteLog(records map[string][]byte) siteLog {
 	return log
 }
 
-// siteRecord is what a catalog carries only for the other active site. It is never stored, and release 0.5.0 ignores it.
+// siteRecord is what a catalog carries only for the other active site. It is never stored.
 type siteRecord struct {
 	Ends *laneEnds `json:"ends,omitempty"`
 	Kept state.Set `json:"kept,omitempty"`

@@ -164,7 +164,7 @@ type Report struct {
 	Newest int64 `json:"newest"` // start of the process that started last
 	Able   int64 `json:"able"`   // start of the current period in which samples can be ingested
 	Recent int64 `json:"recent,omitempty"`
-	// Failed is the last time at which the writes of any node kept failing. Releases before 0.6.0 do not report it.
+	// Failed is the last time at which the writes of any node kept failing.
 	Failed int64 `json:"failed,omitempty"`
 	// Of the requested samples: the last arrival, and the oldest timestamp.
 	Last   int64 `json:"last,omitempty"`
@@ -172,7 +172,7 @@ type Report struct {
 	// Of the backlog: the last arrival of a sample that was more than Delay late, and the last gain on the present.
 	Late   int64 `json:"late,omitempty"`
 	Gained int64 `json:"gained,omitempty"`
-	// Follows is set if all nodes follow backlogs. Those of release 0.3.0 do not.
+	// Follows says that a node follows backlogs. It is always set, and only release 0.8.0 reads it.
 	Follows bool `json:"follows,omitempty"`
 	// NoQuorum is the last time in which all nodes have seen shards without a write quorum.
 	NoQuorum QuorumGap `json:"noQuorum,omitzero"`
@@ -183,7 +183,7 @@ func (r Report) Merge(o Report) Report {
 	return Report{
 		Since: min(r.Since, o.Since), Newest: max(r.Newest, o.Newest), Able: min(r.Able, o.Able), Failed: max(r.Failed, o.Failed),
 		Recent: max(r.Recent, o.Recent), Last: max(r.Last, o.Last), Oldest: older(r.Oldest, o.Oldest),
-		Late: max(r.Late, o.Late), Gained: max(r.Gained, o.Gained), Follows: r.Follows && o.Follows,
+		Late: max(r.Late, o.Late), Gained: max(r.Gained, o.Gained), Follows: true,
 		NoQuorum: r.NoQuorum.intersect(o.NoQuorum),
 	}
 }

@@ -1,7 +1,7 @@
 package arrival
 
 // QuorumGap is the last period in which some shards had too few working replicas for a write. Unlike failing writes, it does not
-// depend on load, on limits, or on the node at which requests arrive. It is zero for a standalone node, and before release 0.7.0.
+// depend on load, on limits, or on the node at which requests arrive. It is zero for a standalone node.
 type QuorumGap struct {
 	// From is 0 if the gap has lasted since the start of the process. To is the present while it is Ongoing.
 	From    int64 `json:"from,omitempty"`

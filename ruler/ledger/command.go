@@ -80,7 +80,7 @@ func (s *Source) Key() rules.Key {
 // if there is no name.
 type Set struct {
 	Source
-	// KeepMode leaves an existing group in its mode. Older nodes ignore the field, and have only local groups.
+	// KeepMode leaves an existing group in its mode.
 	KeepMode bool `json:"keepMode,omitempty"`
 }
 
@@ -131,11 +131,11 @@ type Report struct {
 	Series  int      `json:"series,omitempty"` // number of series in the result
 	Err     string   `json:"err,omitempty"`
 
-	// NoRegionLabel is set for a local rule that selects on the region label, which the stored series lack. Older nodes ignore it.
+	// NoRegionLabel is set for a local rule that selects on the region label, which the stored series lack.
 	NoRegionLabel bool `json:"warn,omitempty"`
-	// ReadsDeltas is set for a rule that takes deltas for other samples. Older nodes ignore it.
+	// ReadsDeltas is set for a rule that takes deltas for other samples.
 	ReadsDeltas bool `json:"deltas,omitempty"`
-	// Lacked is kept only for a rule without Err, whose room it takes. Older nodes ignore it.
+	// Lacked is kept only for a rule without Err, whose room it takes.
 	Lacked Lack `json:"lacked,omitzero"`
 
 	// Missing is set if a global rule has no result because of a missing region. Only global rules have this field and the next.

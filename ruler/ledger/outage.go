@@ -28,7 +28,7 @@ type Outage struct {
 	Resumed int64 `json:"resumed,omitempty"`
 	// Until is when the wait for the senders' backlog ends, unless it advances further. It is set with Resumed.
 	Until int64 `json:"until,omitempty"`
-	// Mixed is set if some nodes ignore Group.Deferred.
+	// Mixed has no effect. Earlier releases have set it while some nodes ignored Group.Deferred.
 	Mixed bool `json:"mixed,omitempty"`
 	// Promotion is set if the cluster was a standby before End. However short the outage, its senders have yet to find it.
 	Promotion bool `json:"promotion,omitempty"`

@@ -33,7 +33,7 @@ type StateTransfer struct {
 	// Since is the time after which the timestamps of the group begin; 0 leaves it unchanged.
 	Since int64          `json:"since,omitempty"`
 	Rules []RuleTransfer `json:"heirs"`
-	// Deferred goes with Since: it is the Group.Deferred of the former group. Older nodes ignore it.
+	// Deferred goes with Since: it is the Group.Deferred of the former group.
 	Deferred int64 `json:"deferred,omitempty"`
 }
 

@@ -279,7 +279,7 @@ type Record struct {
 
 	// Restored needs no newer version. A node that ignores it only lets the `for` of the group's alerts begin again.
 	Restored int64 `json:"restored,omitempty"`
-	// Deferred needs none either, see Outage.Mixed.
+	// Deferred needs none either.
 	Deferred int64 `json:"deferred,omitempty"`
 	// Nor does MadeUp. A node that ignores it makes up for its groups in any order.
 	MadeUp int64 `json:"made_up,omitempty"`

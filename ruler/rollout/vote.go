@@ -54,7 +54,7 @@ func Lacking(current, next []ledger.Source) (names []string) {
 type Node struct {
 	ID, Name string
 	Alive    bool
-	// Files is nil if they are unknown, as with releases before 0.7.0.
+	// Files is nil if they are unknown.
 	Files *Set
 }
 

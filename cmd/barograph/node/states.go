@@ -67,7 +67,7 @@ func (n *Node) ranStandalone() bool {
 func (n *Node) openStandalone(id placement.NodeID, s states, version uint8, reg prometheus.Registerer) (*peers.Standalone, error) {
 	standalone, err := peers.OpenStandalone(peers.StandaloneOptions{
 		ID: id, Name: n.cfg.Name, Dir: n.standalonePath(), FS: n.cfg.disk, States: s.byName(), MaxCommandBytes: ruler.MaxCommand,
-		Protocol: n.cfg.protocol, Version: version, Logger: n.logger, Registerer: reg,
+		Version: version, Logger: n.logger, Registerer: reg,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("the node's rules and alerts in %s (without that folder, rule files begin anew and rules of the API are gone): %w",

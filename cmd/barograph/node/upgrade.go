@@ -16,8 +16,8 @@ const (
 	// tenureFile is deleted by every release when it opens its storage. A node reads it before that and writes it again
 	// afterwards, so it is there only if no other release has run in between.
 	tenureFile = "build/tenure"
-	// markerFile is deleted only by releases up to 0.4.0. It always names 0.5.0, because that release takes any other number for
-	// an upgrade from 0.4.0, and would report that samples may have been dropped.
+	// markerFile is deleted only by releases up to 0.4.0. It always names 0.5.0, because the previous release takes any other number
+	// for an upgrade from 0.4.0, and would report that samples may have been dropped.
 	markerFile = storage.MarkerPrefix + "release"
 )
 
@@ -91,9 +91,6 @@ func (n *Node) saveTenure() error {
 // gate returns a function that reports whether a protocol version is in force. It works before the Raft group is open.
 func (n *Node) gate(version uint8) func() bool {
 	return func() bool {
-		if version <= protocol.Oldest {
-			return true
-		}
 		if c := n.versioned.Load(); c != nil {
 			return (*c).AllSupport(version)
 		}

@@ -16,7 +16,7 @@ import (
 
 const (
 	// certificateEnds is a condition. Count: the end in Unix seconds. Text, in four lines: the use of the certificate, its severity,
-	// its subject, and the file of a client certificate. Release 0.7.0 sends only "own" or "authority".
+	// its subject, and the file of a client certificate.
 	certificateEnds      = "certificate-ends"
 	certificateUntrusted = "certificate-untrusted"    // Text: a node, a line feed, the reason; Count: such nodes
 	webConfigRefused     = "web-config-refused"       // Text: the error

@@ -36,7 +36,7 @@ type checkpoint struct {
 	// Partial is set if the manifest records samples that the cluster had lost before.
 	Partial bool `json:"partial,omitempty"`
 
-	// Settings is the digest that has won the vote. Release 0.7.0 drops it, and Keep too.
+	// Settings is the digest that has won the vote.
 	Settings uint64     `json:"settings,omitempty,string"`
 	Keep     keepRecord `json:"keep,omitzero"`
 }

@@ -94,7 +94,7 @@ func (e election) writer(leader placement.NodeID) placement.NodeID {
 	hasBackup := func(one vote.Ballot) bool { return one.Alive && one.Value != 0 }
 
 	at := slices.IndexFunc(e.destinations, func(one vote.Ballot) bool { return one.ID == leader })
-	if at < 0 || !e.destinations[at].Known { // A leader of an earlier release leaves the duty to nobody.
+	if at < 0 || !e.destinations[at].Known { // Its settings have yet to arrive.
 		return leader
 	}
 	for _, isFit := range []func(vote.Ballot) bool{hasWon, hasBackup} {

@@ -55,7 +55,7 @@ func (s *session) summary() Summary {
 		Complete: s.last.Complete, UploadedBytes: s.uploaded, BacklogSeconds: int64(backlog(s.cursor).Seconds()),
 		Coverage: s.last.Coverage,
 	}
-	if !summary.Coverage.Complete() { // Clients of release 0.5.0 show only warnings.
+	if !summary.Coverage.Complete() {
 		summary.Warnings = append(summary.Warnings, "the cluster lacks some samples, which a restore of this backup will report")
 	}
 	if r := s.checkpoint.Loss; r != nil {
@@ -101,7 +101,7 @@ func (b *Backup) Now(ctx context.Context, r Request) (Summary, error) {
 	return b.askWriter(ctx, r)
 }
 
-// serveRequest answers another node. Those of release 0.7.0 ask the Raft leader, even if that is not the writer.
+// serveRequest answers another node. One that has yet to hear of the writer asks the Raft leader.
 func (b *Backup) serveRequest(ctx context.Context, r Request) (Summary, error) {
 	if peers.IsLeader(b.opts.Peers) {
 		return b.askWriter(ctx, r)

@@ -45,7 +45,7 @@ type task struct {
 	// Time is the writer's, and Deleted the number of the last deletion.
 	Time    int64  `json:"time"`
 	Deleted uint64 `json:"deleted"`
-	// Reached is the time that decides what has expired: see calendar. It is 0 if the writer runs release 0.3.0.
+	// Reached is the time that decides what has expired: see calendar.
 	Reached int64 `json:"reached,omitempty"`
 }
 

@@ -19,9 +19,6 @@ import (
 // the counts leave a doubt, it downloads the segment and looks for each sample that has neither been deleted nor expired.
 func (c *copier) lostParts(ctx context.Context, e expectation, r result) (lost feed.Partitions, _ error) {
 	short := c.census.shortfall(e, r.Done)
-	if len(e.Objects) == 0 { // The leader runs release 0.3.0.
-		return short, nil
-	}
 	doubtful := short
 	if e.Suspect && (!e.Compared || !r.Unchanged) {
 		for _, n := range e.Counts {

@@ -37,7 +37,7 @@
 //
 // # Repeats
 //
-// After a crash, a lost response, or a takeover from release 0.4.0, the receiver may be further than the positions say. A node
+// After a crash or a lost response, the receiver may be further than the positions say. A node
 // knows only the newest time that may have been sent, which the leader commits before each task. Samples up to that time are
 // doubtful, and travel in requests of their own, because Prometheus discards a whole request of protocol 1.0 if one sample in it
 // is out of order. It accepts a repeat of the last sample of a series, which is the usual case.

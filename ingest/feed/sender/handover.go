@@ -87,10 +87,10 @@ func (s *Sender) takeOver(ctx context.Context, d *destination, t task) {
 		return
 	}
 
-	// A node that has failed is not asked again, since it would delay every task. Release 0.4.0 lacks the method.
+	// A node that has failed is not asked again, since it would delay every task.
 	for _, r := range responses {
 		m.asked[r.Node] = m.asked[r.Node].With(t.Partitions)
-		if r.Err != nil && rpc.CodeOf(r.Err) != rpc.NotFound {
+		if r.Err != nil {
 			d.handoverFailed(peers.Name(s.opts.Peers, r.Node), r.Err)
 		}
 	}

@@ -51,7 +51,7 @@ type Cursor struct {
 	Deltas bool `json:"deltas,omitempty"`
 	// Rechecked is when the history last entered the backlog because this site had lost samples, in ms.
 	Rechecked int64 `json:"rechecked,omitempty"`
-	// Site is zero until the upgrade to 0.5.0 is finalized.
+	// Site is zero in the cursors of release 0.4.0 and earlier.
 	Site Site `json:"site,omitzero"`
 }
 

@@ -22,12 +22,11 @@ type Pair struct {
 	// still to be copied, or nil. Both are read-only.
 	Holes   []Hole       `json:"holes,omitempty"`
 	History *series.Span `json:"history,omitempty"`
-	// Copied has the partitions that are done of the month with which History ends. It is zero until the upgrade to 0.6.0 is finalized.
+	// Copied has the partitions that are done of the month with which History ends.
 	Copied feed.TimeRange `json:"copied,omitzero"`
 
 	// Gaps are the times in which the site ran, but lacked the link or refused writes, and that are still to be filled. The slice is
-	// read-only. Apart is the last time without the link, and Refused the last refusal that was added. All three are zero until both
-	// sites have finalized the upgrade to 0.6.0.
+	// read-only. Apart is the last time without the link, and Refused the last refusal that was added.
 	Gaps    []Hole      `json:"gaps,omitempty"`
 	Apart   series.Span `json:"apart,omitzero"`
 	Refused int64       `json:"refused,omitempty"`

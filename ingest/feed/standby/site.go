@@ -36,10 +36,9 @@ type Site struct {
 	Merged  map[string]int64 `json:"merged,omitempty"`
 	Merges  uint64           `json:"merges,omitempty"`
 
-	// Followed has the IDs of the clusters that the site has read, directly or through another one. It is read-only, and empty until
-	// the upgrade to 0.6.0 is finalized.
+	// Followed has the IDs of the clusters that the site has read, directly or through another one. It is read-only.
 	Followed []string `json:"followed,omitempty"`
-	// PrimaryFinalized is set if the last one that it has read had finalized the upgrade to 0.5.0. It is recorded with Followed.
+	// PrimaryFinalized is set if the last one that it has read has said that it can switch. It is recorded with Followed.
 	PrimaryFinalized bool `json:"primaryFinalized,omitempty"`
 
 	// Pair is zero unless the site is one of two active ones.

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// maxWorkersPerURL is how many nodes read from one node of the primary. Up to release 0.4.0, that keeps only 8 sessions.
+	// maxWorkersPerURL is how many nodes read from one node of the primary.
 	maxWorkersPerURL = 6
 	// A node whose task has failed gets none for minExclusion. That doubles with each further failure, up to maxExclusion.
 	minExclusion = 10 * time.Second

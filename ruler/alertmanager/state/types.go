@@ -160,7 +160,7 @@ type Dispatcher struct {
 	Term uint64 `json:"term,omitempty"`
 	// Step is the number of the last Step of the term. It shows the other nodes that the dispatcher is alive.
 	Step uint64 `json:"step,omitempty"`
-	// Config is the digest of the configuration in force, which a node that stands in for the majority lacks. A release before 0.8.0 records its own.
+	// Config is the digest of the configuration in force, which a node that stands in for the majority lacks.
 	Config string `json:"config,omitempty"`
 	// Rank is above 0 if the node is a poor choice. A node with a lower rank replaces it at once.
 	Rank int `json:"rank,omitempty"`

@@ -32,9 +32,9 @@ type Manifest struct {
 	Name     string `json:"name"`
 	Region   string `json:"region,omitempty"`
 	Software string `json:"software,omitempty"`
-	// Followed has the IDs of the clusters that this one has been a standby of, or active beside. Release 0.5.0 ignores it.
+	// Followed has the IDs of the clusters that this one has been a standby of, or active beside.
 	Followed []string `json:"followed,omitempty"`
-	// Drill is set if the cluster is a standby that has been promoted for a drill. Release 0.5.0 ignores it.
+	// Drill is set if the cluster is a standby that has been promoted for a drill.
 	Drill bool `json:"drill,omitempty"`
 
 	// Number is higher than that of any manifest that the writer has seen. It is 0 in version 1, which lacks the next two
@@ -44,8 +44,7 @@ type Manifest struct {
 	Parent string `json:"parent,omitempty"`
 	// Forked is set if the writer has seen the head of another branch, and has left that open.
 	Forked bool `json:"forked,omitempty"`
-	// Foreign has the hashes of manifests of other branches, which must not stand in for a lost predecessor. Release 0.7.0
-	// ignores it.
+	// Foreign has the hashes of manifests of other branches, which must not stand in for a lost predecessor.
 	Foreign []string `json:"foreign,omitempty"`
 
 	// Retention is how long the cluster keeps samples in any form, in milliseconds; 0 if that is unknown.
@@ -64,8 +63,7 @@ type Manifest struct {
 	CompleteAt int64 `json:"completeAt,omitempty"`
 	// Missing has the sample times with later changes that the backup may lack, in ascending order.
 	Missing []Range `json:"missing,omitempty"`
-	// Coverage has the samples that the cluster itself lacked, and that even a complete round could not copy. Release 0.5.0
-	// ignores it.
+	// Coverage has the samples that the cluster itself lacked, and that even a complete round could not copy.
 	Coverage coverage.Coverage `json:"coverage,omitzero"`
 
 	// Catalog is zero if the cluster's catalog has not been read yet.

@@ -46,8 +46,8 @@
 //
 // Blocks belong to no session.
 //
-// The first response of a session that covers part 0 ends with the metadata of all metric families. Up to release 0.4.0, that
-// of every session does. Exemplars are sent only for the session's series.
+// The first response of a session that covers part 0 ends with the metadata of all metric families.
+// Exemplars are sent only for the session's series.
 //
 // The Packer numbers series by the time of their first sample. Series of one target are scraped together, so they become
 // neighbours, and a record has few different timestamps.

@@ -14,9 +14,9 @@ type requestHead struct {
 	URL    string      `json:"url"`
 	Header http.Header `json:"header"`
 	Length int64       `json:"length"`
-	// Sent is the time of sending in Unix milliseconds. Older releases omit it.
+	// Sent is the time of sending in Unix milliseconds.
 	Sent int64 `json:"sent,omitempty"`
-	// User has sent the push. Older releases ignore it, but users with a scope are not served while the cluster has any.
+	// User has sent the push.
 	User *forwardedUser `json:"user,omitempty"`
 }
 
