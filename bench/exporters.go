@@ -14,7 +14,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	dto "github.com/prometheus/client_model/go"
-	"google.golang.org/protobuf/proto"
 )
 
 // exporters are HTTP servers that answer scrapes like programs with client_golang, in the format and compression that
@@ -103,7 +102,7 @@ func newExporter(samples int, seed uint64) *exporter {
 		name, ls := s.exposed(samples > perMachine)
 		f := byName[name]
 		if f == nil {
-			f = &dto.MetricFamily{Name: &name, Help: proto.String("What the kernel says of " + strings.ReplaceAll(name, "_", " ") + "."), Type: s.kind(name)}
+			f = &dto.MetricFamily{Name: &name, Help: new("What the kernel says of " + strings.ReplaceAll(name, "_", " ") + "."), Type: s.kind(name)}
 			byName[name] = f
 			e.families = append(e.families, f)
 		}
@@ -120,7 +119,7 @@ func (s *source) exposed(several bool) (name string, ls []*dto.LabelPair) {
 		case l.name == "__name__":
 			name = strings.TrimSuffix(l.value, "_bucket")
 		case l.name == "instance" && several:
-			ls = append(ls, &dto.LabelPair{Name: proto.String("machine"), Value: &l.value})
+			ls = append(ls, &dto.LabelPair{Name: new("machine"), Value: &l.value})
 		case l.name != "instance" && l.name != "cluster" && l.name != "job":
 			ls = append(ls, &dto.LabelPair{Name: &l.name, Value: &l.value})
 		}
@@ -145,7 +144,7 @@ func (e *exporter) add(f *dto.MetricFamily, s *source, ls []*dto.LabelPair) int 
 	}
 	m := &dto.Metric{Label: ls}
 	f.Metric = append(f.Metric, m)
-	value := proto.Float64(s.value)
+	value := new(s.value)
 	if f.GetType() == dto.MetricType_COUNTER {
 		m.Counter = &dto.Counter{Value: value}
 	} else {

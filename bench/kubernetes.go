@@ -27,7 +27,7 @@ func (c *config) runKubernetes(ctx context.Context, out io.Writer, s *scenario, 
 	if err != nil {
 		return err
 	}
-	r := &kubernetesRun{data: data, options: o, comparison: comparison{queries: workload.Builtin(data.Examples), end: data.End}}
+	r := &kubernetesRun{data: data, options: o, queries: workload.Builtin(data.Examples), end: data.End}
 	if o.folders != "" {
 		var skipped []string
 		r.queries, skipped, err = workload.Read(strings.Split(o.folders, ","), data.Examples)

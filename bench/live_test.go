@@ -40,7 +40,7 @@ func TestTrafficBetweenZones(t *testing.T) {
 func TestBalancerPrimesAndTakesTurns(t *testing.T) {
 	const requests = 4
 	for name, wantPerNode := range map[string][]int64{"barograph": {2, 2, 2}, victoriaClusterName: {2, 1, 1}} {
-		d := &deployment{target: target{name: name}}
+		d := &deployment{name: name}
 		received := make([]atomic.Int64, len(wantPerNode))
 		for i := range received {
 			node := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { received[i].Add(1) }))
@@ -67,7 +67,7 @@ func TestBalancerPrimesAndTakesTurns(t *testing.T) {
 
 // measuredDeployment has six nodes, and a window of a second and 1,000 samples for each CPU time.
 func measuredDeployment(name string, cpuMillis ...int) *deployment {
-	d := &deployment{target: target{name: name}, layout: layout{nodes: 6, factor: 3}}
+	d := &deployment{name: name, layout: layout{nodes: 6, factor: 3}}
 	d.costs = liveCosts{anonymous: []float64{1}, completePods: 1, increase: map[string]float64{}}
 	for _, n := range cpuMillis {
 		d.costs.windows = append(d.costs.windows, liveUsage{wall: time.Second, cpu: time.Duration(n) * time.Millisecond, samples: 1000})
@@ -97,7 +97,7 @@ func TestLiveCheck(t *testing.T) {
 		d := measuredDeployment("barograph", 1)
 		d.costs.increase["barograph_rule_evaluations_total"] = 3
 		r := &liveKubernetes{
-			liveRun: liveRun{interval: time.Second, rules: true, pods: 1}, ruleCount: 90,
+			interval: time.Second, rules: true, pods: 1, ruleCount: 90,
 			exporters: &kubeExporters{series: 1000}, deployments: []*deployment{d},
 		}
 		require.NoError(t, r.check())

@@ -64,7 +64,7 @@ func (r liveRun) planDeployments(builds []target, layouts []layout, withVictoria
 		}
 		if withVictoria && min(l.nodes, l.factor) >= victoriaReplicas {
 			written = append(written, &deployment{
-				target: target{name: victoriaClusterName}, layout: layout{nodes: l.nodes, factor: victoriaReplicas},
+				name: victoriaClusterName, layout: layout{nodes: l.nodes, factor: victoriaReplicas},
 			})
 		}
 	}
@@ -125,7 +125,7 @@ func (r *liveKubernetes) startBarograph(ctx context.Context, d *deployment, dir 
 
 // startVictoria starts a vminsert in each zone, and one vmselect and vmalert.
 func (r *liveKubernetes) startVictoria(ctx context.Context, d *deployment, dir string) error {
-	v := &victoriaCluster{members: members{layout: d.layout, dir: dir}, flags: []string{victoriaMemory}}
+	v := &victoriaCluster{layout: d.layout, dir: dir, flags: []string{victoriaMemory}}
 	defer func() { d.processes = v.nodes }()
 
 	const deduplicate = "-dedup.minScrapeInterval=1ms" // Replication needs it.

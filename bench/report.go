@@ -220,14 +220,15 @@ func (c *config) reportRun(out io.Writer, outcomes []*outcome, rows []row) {
 	}
 	fmt.Fprintln(out, head+" ratio to the better | must be | is |\n"+rule+" ---: | ---: | --- |")
 	for _, r := range rows {
-		text := fmt.Sprintf("| %s | %s |", r.line.scenario, strings.TrimSuffix(r.line.what+", "+r.line.unit, ", "))
+		var text strings.Builder
+		fmt.Fprintf(&text, "| %s | %s |", r.line.scenario, strings.TrimSuffix(r.line.what+", "+r.line.unit, ", "))
 		for _, v := range r.values {
-			text += " " + figure(v) + " |"
+			text.WriteString(" " + figure(v) + " |")
 		}
 		if len(c.baseline) > 0 {
-			text += " " + figure(r.change) + " |"
+			text.WriteString(" " + figure(r.change) + " |")
 		}
-		fmt.Fprintln(out, text, figure(r.ratio), "|", r.demand(), "|", r.verdict(), "|")
+		fmt.Fprintln(out, text.String(), figure(r.ratio), "|", r.demand(), "|", r.verdict(), "|")
 	}
 	fmt.Fprintln(out)
 	for _, o := range outcomes {
@@ -302,19 +303,20 @@ func reportAll(out io.Writer, all [][]row) {
 	}
 	fmt.Fprintln(out, head+" is |\n"+rule+" --- |")
 	for i, r := range all[0] {
-		text := fmt.Sprintf("| %s | %s | %s |", r.line.scenario, r.line.what, r.demand())
+		var text strings.Builder
+		fmt.Fprintf(&text, "| %s | %s | %s |", r.line.scenario, r.line.what, r.demand())
 		verdict := "yes"
 		for _, rows := range all {
 			got := rows[i].ratio
 			if r.line.absolute {
 				got = rows[i].values[0]
 			}
-			text += " " + figure(got) + " |"
+			text.WriteString(" " + figure(got) + " |")
 			if rows[i].verdict() != "yes" {
 				verdict = "no"
 			}
 		}
-		fmt.Fprintln(out, text, verdict, "|")
+		fmt.Fprintln(out, text.String(), verdict, "|")
 	}
 }
 

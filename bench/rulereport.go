@@ -42,11 +42,12 @@ func (r *ruleRun) print(out io.Writer, results []*ruleResult) {
 		{"CPU of an evaluation, all of it, ms", func(r *ruleResult) string { return figure(r.perEvaluation(0)) }},
 		{"CPU of an evaluation, above that without rules, ms", func(r *ruleResult) string { return figure(r.perEvaluation(r.idle)) }},
 	} {
-		line := "| " + l.what + " |"
+		var line strings.Builder
+		line.WriteString("| " + l.what + " |")
 		for _, res := range results {
-			line += " " + l.value(res) + " |"
+			line.WriteString(" " + l.value(res) + " |")
 		}
-		fmt.Fprintln(out, line)
+		fmt.Fprintln(out, line.String())
 	}
 }
 

@@ -18,7 +18,7 @@ func serverOf(t *testing.T, handler http.HandlerFunc) *server {
 	t.Helper()
 	s := httptest.NewServer(handler)
 	t.Cleanup(s.Close)
-	return &server{target: target{write: "/api/v1/write"}, addr: s.Listener.Addr().String()}
+	return &server{write: "/api/v1/write", addr: s.Listener.Addr().String()}
 }
 
 // requestsOfTen returns a recording of n requests with ten samples each.
@@ -70,7 +70,7 @@ func TestPrintScale(t *testing.T) {
 	result := func(nodes int, cpu time.Duration, heap float64) *scaleResult {
 		return &scaleResult{
 			nodes: nodes, ready: time.Second, emptyHeap: float64(nodes) * 1e6, heap: heap, series: 10_000,
-			load: &offered{sent: sent{samples: 1e6}}, loadCPU: cpu, loadWall: 10 * time.Second, idleCPU: 0.01,
+			load: &offered{samples: 1e6}, loadCPU: cpu, loadWall: 10 * time.Second, idleCPU: 0.01,
 		}
 	}
 	var out strings.Builder

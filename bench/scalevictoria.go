@@ -15,7 +15,7 @@ func (c *config) measureVictoria(ctx context.Context, r scaleRun, res *scaleResu
 		return err
 	}
 	defer os.RemoveAll(dir)
-	v := &victoriaCluster{members: members{layout: layout{nodes: res.nodes, factor: scaleReplicas}, dir: dir}, programs: r.victoria}
+	v := &victoriaCluster{layout: layout{nodes: res.nodes, factor: scaleReplicas}, dir: dir, programs: r.victoria}
 	defer v.kill()
 
 	progress("start %d nodes of VictoriaMetrics", res.nodes)

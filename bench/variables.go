@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"os"
@@ -144,15 +145,16 @@ func (c *config) compareLookups(ctx context.Context, out io.Writer, clusters []l
 	defer rec.file.Close()
 	asked, contestants := of(rec), c.contestants(ctx, clusters)
 	all := make([][]timed, len(contestants))
-	head := "| " + s.name + ", server CPU, ms |"
+	var head strings.Builder
+	head.WriteString("| " + s.name + ", server CPU, ms |")
 	for i, t := range contestants {
 		progress("%s: load %s", s.name, t.name)
 		if all[i], err = c.timeLookups(ctx, t, rec, asked); err != nil {
 			return fmt.Errorf("%s: %w", t.name, err)
 		}
-		head += " " + t.name + " |"
+		head.WriteString(" " + t.name + " |")
 	}
-	fmt.Fprintln(out, head+" same answers |\n| ---"+strings.Repeat(" | ---:", len(all))+" | --- |")
+	fmt.Fprintln(out, head.String()+" same answers |\n| ---"+strings.Repeat(" | ---:", len(all))+" | --- |")
 	for i, l := range asked {
 		text, same := "| "+l.what+" |", "yes"
 		for j := range all {
@@ -231,9 +233,7 @@ func timeLookup(ctx context.Context, nodes []*server, rec *recording, l lookup) 
 	const enough, longest = 300 * time.Millisecond, 5 * time.Second
 	ask := func(n int) ([]byte, error) {
 		form := url.Values{}
-		for k, v := range l.form(n) {
-			form[k] = v
-		}
+		maps.Copy(form, l.form(n))
 		if l.instant {
 			form.Set("time", seconds(rec.maxt))
 		}

@@ -13,9 +13,9 @@ import (
 
 func TestGaps(t *testing.T) {
 	gaps := []placement.Gap{
-		{Node: node(1).ID, Span: series.Span{Mint: 1000, Maxt: 2000}},
-		{Node: node(2).ID, Span: series.Span{Mint: -5, Maxt: math.MaxInt64}, Kind: placement.LostAcknowledged},
-		{Node: node(3).ID, Span: series.Span{Mint: math.MinInt64, Maxt: math.MaxInt64}},
+		{Node: node(1).ID, Mint: 1000, Maxt: 2000},
+		{Node: node(2).ID, Mint: -5, Maxt: math.MaxInt64, Kind: placement.LostAcknowledged},
+		{Node: node(3).ID, Mint: math.MinInt64, Maxt: math.MaxInt64},
 	}
 	text := hex.EncodeToString(appendGaps(nil, gaps[:2]))
 	require.Equal(t, "02"+"00000000000000000000000000000001"+"00"+"d00f"+"e807"+
@@ -26,7 +26,7 @@ func TestGaps(t *testing.T) {
 }
 
 func FuzzDecodeGaps(f *testing.F) {
-	f.Add(appendGaps(nil, []placement.Gap{{Node: node(1).ID, Span: series.Span{Mint: 1000, Maxt: 2000}}, {Node: node(2).ID, Span: series.Span{Mint: -5, Maxt: math.MaxInt64}}}))
+	f.Add(appendGaps(nil, []placement.Gap{{Node: node(1).ID, Mint: 1000, Maxt: 2000}, {Node: node(2).ID, Mint: -5, Maxt: math.MaxInt64}}))
 	f.Add([]byte{gapsVersion})
 	f.Add(appendGaps(nil, []placement.Gap{{Node: node(1).ID, Shards: &series.ShardSet{Bits: 8}}}))
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -47,7 +47,7 @@ func TestGapsOfSomeShards(t *testing.T) {
 	shards := &series.ShardSet{Bits: 4}
 	shards.Add(0)
 	shards.Add(9)
-	gaps := []placement.Gap{{Node: node(1).ID, Shards: shards, Span: series.Span{Mint: 1000, Maxt: 2000}}, {Node: node(2).ID}}
+	gaps := []placement.Gap{{Node: node(1).ID, Shards: shards, Mint: 1000, Maxt: 2000}, {Node: node(2).ID}}
 	encoded := appendGaps(nil, gaps[:1])
 	require.Equal(t, "03"+"00000000000000000000000000000001"+"02"+"d00f"+"e807"+"04"+"0102", hex.EncodeToString(encoded))
 	for n := 2; n < len(encoded); n++ {

@@ -254,7 +254,7 @@ func (c *Cluster) seen(list []gossip.Member, p *placement.Placement) []member {
 	members := make([]member, len(list))
 	for i, m := range list {
 		members[i] = member{
-			Node: placement.Node{ID: m.ID, Name: m.Name, Zone: m.Zone, Weight: m.Weight},
+			ID: m.ID, Name: m.Name, Zone: m.Zone, Weight: m.Weight,
 			addr: m.RPCAddr, region: m.Region, alive: m.State == gossip.Alive, since: m.Since,
 			protocol: m.Protocol, handedOff: handedOff[m.ID], replacesByName: replaces[m.ID] != 0,
 		}

@@ -9,13 +9,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/placement"
-	"github.com/barograph-db/barograph/storage/series"
 )
 
 func TestGapsOfStatus(t *testing.T) {
 	a, b := &NodeStatus{}, &NodeStatus{}
 	told := func(of int, mint, maxt int64) PublishedGap {
-		return PublishedGap{Gap: placement.Gap{Node: node(of).ID, Span: series.Span{Mint: mint, Maxt: maxt}}, By: node(2).ID}
+		return PublishedGap{Node: node(of).ID, Mint: mint, Maxt: maxt, By: node(2).ID}
 	}
 	addGaps([]PublishedGap{
 		told(2, math.MinInt64, 1000), told(1, 9000, math.MaxInt64), told(1, 1000, 3000), told(3, 1000, 3000), told(1, 2000, 4000),

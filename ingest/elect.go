@@ -80,7 +80,7 @@ func (bs *ballots) of(ctx context.Context, e Elector, o Origin) *ballot {
 		}
 	}
 	bs.last = len(bs.list)
-	bs.list = append(bs.list, ballot{origin: o, Verdict: e.Judge(ctx, o), Outcome: Outcome{Oldest: math.MaxInt64, Newest: math.MinInt64, Waiting: math.MinInt64}})
+	bs.list = append(bs.list, ballot{origin: o, Verdict: e.Judge(ctx, o), Oldest: math.MaxInt64, Newest: math.MinInt64, Waiting: math.MinInt64})
 	return &bs.list[bs.last]
 }
 

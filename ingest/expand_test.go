@@ -49,7 +49,7 @@ func (b *budget) Reserve(n int64) (func(), error) {
 }
 
 func newBudget(limit int64) *budget {
-	return &budget{guard: guard{lim: ingest.LabelLimits{BatchBytes: 32 << 20}, admit: 1 << 30}, limit: limit}
+	return &budget{lim: ingest.LabelLimits{BatchBytes: 32 << 20}, admit: 1 << 30, limit: limit}
 }
 
 func TestExpansiveBatchIsRefusedAtOnce(t *testing.T) {

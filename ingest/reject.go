@@ -106,7 +106,8 @@ func (rs Rejections) String() string {
 
 // String returns the ID, the counts, and the description of the first rejection.
 func (r Rejection) String() string {
-	s := fmt.Sprintf("%s: %s: refused", r.Reason.ID(), r.Reason.Message())
+	var s strings.Builder
+	fmt.Fprintf(&s, "%s: %s: refused", r.Reason.ID(), r.Reason.Message())
 	sep := " "
 	for _, part := range []struct {
 		n    int
@@ -119,14 +120,14 @@ func (r Rejection) String() string {
 		{r.Series, "series"},
 	} {
 		if part.n > 0 {
-			s += fmt.Sprintf("%s%d %s", sep, part.n, part.noun)
+			fmt.Fprintf(&s, "%s%d %s", sep, part.n, part.noun)
 			sep = ", "
 		}
 	}
 	if r.First != "" {
-		s += "; first: " + r.First
+		s.WriteString("; first: " + r.First)
 	}
-	return s
+	return s.String()
 }
 
 // Clip shortens s for use in an error, and makes it valid UTF-8.

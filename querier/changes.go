@@ -130,7 +130,7 @@ func (r ShardReader) Read(ctx context.Context, shards *series.ShardSet, mint, ma
 		return set, nil, err
 	}
 	// plan.Make would plan all shards, which is costly while replicas have gaps.
-	p := plan.Plan{Query: plan.Query{Mint: mint, Maxt: maxt}}.Over(r.engine.view().WithBackfills())
+	p := plan.Plan{Mint: mint, Maxt: maxt}.Over(r.engine.view().WithBackfills())
 	set, err = r.copyWithout(ctx, p, shards, coverage.Feed)
 	var lacks *fanout.MissingError
 	if !errors.As(err, &lacks) {

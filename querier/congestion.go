@@ -48,7 +48,7 @@ func (e *Engine) Congestion() *Congestion {
 		case r.Sending: // It holds memory.
 			used = now.Sub(r.Began)
 		}
-		recent = append(recent, Expensive{QueryKey: queryKeyOf(r.User, &r.Asker, ""), Cost: Cost{Evaluated: used}})
+		recent = append(recent, Expensive{QueryKey: queryKeyOf(r.User, &r.Asker, ""), Evaluated: used})
 	}
 	if !congested {
 		return nil

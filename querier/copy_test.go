@@ -26,7 +26,7 @@ func TestCopyOtherShards(t *testing.T) {
 		all = append(all, ls)
 		for n, m := range mems {
 			if c.Holds(n, ls) {
-				require.NoError(t, m.Write(t.Context(), []queriertest.Sample{{Labels: ls, Sample: series.Sample{T: 1000, V: 1}}}))
+				require.NoError(t, m.Write(t.Context(), []queriertest.Sample{{Labels: ls, T: 1000, V: 1}}))
 			}
 		}
 	}
@@ -88,7 +88,7 @@ func TestCopy(t *testing.T) {
 				if n == 1 && at == 2 {
 					continue // This node has lost the sample, see below.
 				}
-				require.NoError(t, m.Write(t.Context(), []queriertest.Sample{{Labels: ls, Sample: series.Sample{T: 1000 * at, V: 1}}}))
+				require.NoError(t, m.Write(t.Context(), []queriertest.Sample{{Labels: ls, T: 1000 * at, V: 1}}))
 			}
 		}
 	}

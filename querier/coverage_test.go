@@ -8,7 +8,6 @@ import (
 
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/storage/coverage"
-	"github.com/barograph-db/barograph/storage/series"
 )
 
 // Steps that were cached before the samples went missing must not hide that.
@@ -37,7 +36,7 @@ func TestReadsNeedAPolicyToLackSamples(t *testing.T) {
 			require.True(t, covered.Complete(), cause)
 		}
 
-		missing = []coverage.Missing{{Cause: cause, Span: series.Span{Mint: 60_000, Maxt: 120_000}}}
+		missing = []coverage.Missing{{Cause: cause, Mint: 60_000, Maxt: 120_000}}
 		for range repeats {
 			covered, err := query(coverage.PartialQuery)
 			require.NoError(t, err)

@@ -52,9 +52,9 @@ func noteReadings(s *parser.EvalStmt, subqueryStep time.Duration, to knownSelect
 		if !ok || len(n.LabelMatchers) == 0 {
 			return nil
 		}
-		r := &reading{Use: estimate.Use{
+		r := &reading{
 			Start: s.Start.UnixMilli(), End: s.End.UnixMilli(), Step: max(s.Interval.Milliseconds(), 1), Range: s.LookbackDelta.Milliseconds(),
-		}}
+		}
 		shift := func(at *int64, offset time.Duration) {
 			if at != nil {
 				r.Start, r.End = *at, *at
@@ -101,7 +101,7 @@ func (q *labelQuerier) estimated(
 		s.hide = func(ls series.Labels) series.Labels { return q.selectors.hide(ms, ls) }
 	}
 	if lookback := q.lookback.Milliseconds(); s.reading == nil && lookback > 0 && hints != nil { // The function info selects series by itself.
-		s.reading = &reading{Use: estimate.Use{Start: hints.Start + lookback - 1, End: hints.End, Step: max(hints.Step, 1), Range: lookback}}
+		s.reading = &reading{Start: hints.Start + lookback - 1, End: hints.End, Step: max(hints.Step, 1), Range: lookback}
 	}
 	s.filler.Take = func(n int64) error {
 		if err := ctx.Err(); err != nil {

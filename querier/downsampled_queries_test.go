@@ -407,7 +407,7 @@ func TestFoldedDays(t *testing.T) {
 	} {
 		var values [2]parser.Value
 		for i, chunks := range [][]chunk.Chunk{raw, folded} {
-			store := &dayStore{fixedStore: fixedStore{series: []chunk.Series{{Labels: ls, Fingerprint: ls.Fingerprint(), Chunks: chunks}}}}
+			store := &dayStore{series: []chunk.Series{{Labels: ls, Fingerprint: ls.Fingerprint(), Chunks: chunks}}}
 			e, err := querier.New(store, querier.Options{})
 			require.NoError(t, err)
 			r, err := e.Range(context.Background(), expr, querier.Window{Start: time.UnixMilli(day), End: time.UnixMilli(6 * day), Step: 24 * time.Hour}, querier.QueryOptions{})

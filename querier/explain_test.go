@@ -31,7 +31,7 @@ func fill(t testing.TB, c *queriertest.Cluster, mems []*queriertest.Mem) {
 		}
 		var samples []queriertest.Sample
 		for at := range int64(9) {
-			samples = append(samples, queriertest.Sample{Labels: ls, Sample: series.Sample{T: at * 15_000, V: 1}})
+			samples = append(samples, queriertest.Sample{Labels: ls, T: at * 15_000, V: 1})
 		}
 		for n, m := range mems {
 			if c == nil || c.Holds(n, ls) {

@@ -92,7 +92,7 @@ type Queue func(ctx context.Context) (done func(), err error)
 // NewQueue returns a queue for another kind of requests, which users share in the same way as that of queries. Any number
 // of requests may wait in it.
 func (e *Engine) NewQueue(slots int) Queue {
-	g := newGate(gateOptions{slots: slots, queueLimits: queueLimits{maxQueued: math.MaxInt32, maxQueuedBytes: unlimited}}, e.metrics)
+	g := newGate(gateOptions{slots: slots, maxQueued: math.MaxInt32, maxQueuedBytes: unlimited}, e.metrics)
 	return func(ctx context.Context) (func(), error) {
 		slot, err := g.enter(ctx, nil)
 		if err != nil {

@@ -66,7 +66,7 @@ func TestNotHeld(t *testing.T) {
 // not hold.
 func TestHolds(t *testing.T) {
 	older, newer := placed(7, "12", "12", "34", "34"), placed(8, "12", "23", "34", "14")
-	gap := placement.Gap{Node: numbered(1), Span: series.Span{Mint: 100, Maxt: 200}, Kind: placement.LostAcknowledged}
+	gap := placement.Gap{Node: numbered(1), Mint: 100, Maxt: 200, Kind: placement.LostAcknowledged}
 	for name, c := range map[string]struct {
 		known   *placement.Placement
 		by      leaf.Planned

@@ -16,7 +16,7 @@ func TestNewestRaw(t *testing.T) {
 	for name, times := range map[string][]int64{"a": {day, 2 * day, 9 * day}, "b": {day, 2*day + 5*minute}} {
 		for _, at := range times {
 			ls := series.FromStrings("__name__", name)
-			require.NoError(t, store.Write(t.Context(), []queriertest.Sample{{Labels: ls, Sample: series.Sample{T: at}}}))
+			require.NoError(t, store.Write(t.Context(), []queriertest.Sample{{Labels: ls, T: at}}))
 		}
 	}
 	e, err := querier.New(store, querier.Options{})

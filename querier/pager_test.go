@@ -60,7 +60,7 @@ func pagedCluster(t *testing.T, gate *sync.WaitGroup) (*queriertest.Cluster, []*
 		ls := series.FromStrings("__name__", "up", "i", fmt.Sprint(i))
 		for n, m := range mems {
 			if c.Holds(n, ls) {
-				require.NoError(t, m.Write(t.Context(), []queriertest.Sample{{Labels: ls, Sample: series.Sample{T: 1000, V: 1}}}))
+				require.NoError(t, m.Write(t.Context(), []queriertest.Sample{{Labels: ls, T: 1000, V: 1}}))
 			}
 		}
 	}
@@ -123,7 +123,7 @@ func TestCopyFailsIfItsSenderDiesBetweenPages(t *testing.T) {
 func TestExtentsOfSeveralSendersAreJoined(t *testing.T) {
 	c, mems := pagedCluster(t, nil)
 	month := series.Span{Mint: 0, Maxt: 29}
-	mems[0].extent = series.Extent{Span: series.Span{Mint: 3, Maxt: 3}, Bytes: 1}
+	mems[0].extent = series.Extent{Mint: 3, Maxt: 3, Bytes: 1}
 	mems[1].extent = series.Extent{Span: month, Bytes: 30}
 
 	extents, err := c.Engines[0].Shards().Extents(t.Context(), everyShard(), series.Always())

@@ -82,7 +82,7 @@ func TestPushdownMeetsHistograms(t *testing.T) {
 		ls := series.FromStrings("__name__", "mixed", "i", fmt.Sprint(i))
 		for n, m := range mems {
 			if c.Holds(n, ls) {
-				require.NoError(t, m.Write(context.Background(), []queriertest.Sample{{Labels: ls, Sample: series.Sample{T: 5000, FH: h}}}))
+				require.NoError(t, m.Write(context.Background(), []queriertest.Sample{{Labels: ls, T: 5000, FH: h}}))
 			}
 		}
 	}
@@ -188,7 +188,7 @@ func TestPushdownKeepsPlaces(t *testing.T) {
 		ls := series.FromStrings("__name__", "up", "i", fmt.Sprint(i))
 		for n, m := range mems {
 			if c.Holds(n, ls) {
-				require.NoError(t, m.Write(context.Background(), []queriertest.Sample{{Labels: ls, Sample: series.Sample{T: 6000, V: 2}}}))
+				require.NoError(t, m.Write(context.Background(), []queriertest.Sample{{Labels: ls, T: 6000, V: 2}}))
 			}
 		}
 	}

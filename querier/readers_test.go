@@ -221,9 +221,9 @@ func TestCancelledQueriesHaveACost(t *testing.T) {
 		require.Positive(t, logged.Cost.PeakBytes)
 
 		require.Equal(t, []Expensive{{
-			QueryKey: QueryKey{User: "grafana", Person: "planner", Dashboard: "plan", Panel: "7", Query: expr},
-			Cost:     Cost{Evaluated: runs * patience, Samples: runs * 10, PeakBytes: logged.Cost.PeakBytes},
-			Runs:     runs, Failures: runs, Last: time.Now(),
+			User: "grafana", Person: "planner", Dashboard: "plan", Panel: "7", Query: expr,
+			Evaluated: runs * patience, Samples: runs * 10, PeakBytes: logged.Cost.PeakBytes,
+			Runs: runs, Failures: runs, Last: time.Now(),
 		}}, n.Expensive())
 		require.Empty(t, n.Expensive("other"))
 		time.Sleep(ExpensiveWindow)

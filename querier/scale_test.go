@@ -89,7 +89,7 @@ func (c *sharded) scrape(mint, maxt int64, except ...int) {
 		for i := range shardedSeries {
 			ls := series.FromStrings("__name__", "m", "i", fmt.Sprint(i), "job", fmt.Sprint(i%3))
 			for at := mint; at <= maxt && c.Holds(n, ls); at += 15_000 {
-				sample := queriertest.Sample{Labels: ls, Sample: series.Sample{T: at, V: float64(at/1000) * float64(i)}}
+				sample := queriertest.Sample{Labels: ls, T: at, V: float64(at/1000) * float64(i)}
 				require.NoError(c.t, store.Write(context.Background(), []queriertest.Sample{sample}))
 			}
 		}

@@ -102,7 +102,7 @@ func teams(t *testing.T, names ...string) *querier.Engine {
 			{"__name__", team + "_requests_total"},
 		} {
 			l := series.FromStrings(append(ls, "job", "web", "instance", "one", "team", team)...)
-			require.NoError(t, m.Write(t.Context(), []queriertest.Sample{{Labels: l, Sample: series.Sample{T: 5000 + int64(team[0]), V: float64(i + 1)}}}))
+			require.NoError(t, m.Write(t.Context(), []queriertest.Sample{{Labels: l, T: 5000 + int64(team[0]), V: float64(i + 1)}}))
 			m.AddExemplars(frame.ExemplarSeries{Labels: l, Exemplars: []frame.Exemplar{{T: 5000, Labels: series.FromStrings("trace", team)}}})
 		}
 		metadata = append(metadata, frame.Metadata{Metric: team + "_seconds", Type: "histogram"}, frame.Metadata{Metric: team + "_requests", Type: "counter"})

@@ -39,7 +39,7 @@ func threeMems(t *testing.T, replicas int, opts querier.Options) (*queriertest.C
 		ls := series.FromStrings("__name__", "up", "i", fmt.Sprint(i))
 		for n, m := range mems {
 			if c.Holds(n, ls) {
-				require.NoError(t, m.Write(context.Background(), []queriertest.Sample{{Labels: ls, Sample: series.Sample{T: 5000, V: 1}}}))
+				require.NoError(t, m.Write(context.Background(), []queriertest.Sample{{Labels: ls, T: 5000, V: 1}}))
 			}
 		}
 	}
@@ -96,7 +96,7 @@ func TestLimitsOfTheOtherNode(t *testing.T) {
 	store := &queriertest.Mem{}
 	for i := range 200 {
 		require.NoError(t, store.Write(context.Background(), []queriertest.Sample{
-			{Labels: series.FromStrings("__name__", "up", "i", fmt.Sprint(i)), Sample: series.Sample{T: 5000, V: 1}},
+			{Labels: series.FromStrings("__name__", "up", "i", fmt.Sprint(i)), T: 5000, V: 1},
 		}))
 	}
 	regex := labels.MustNewMatcher(labels.MatchRegexp, "i", "(a|b.){1,9}c")

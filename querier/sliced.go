@@ -56,7 +56,7 @@ func (e *Engine) sliceable(ctx context.Context, whole *query, w Window, opts Que
 		analysis.Overlap = true
 	}
 
-	s := &slicedRange{Query: slicing.Query{Analysis: analysis, Key: &key, Steps: steps}, engine: e, text: whole.text, window: w, opts: opts}
+	s := &slicedRange{Analysis: analysis, Key: &key, Steps: steps, engine: e, text: whole.text, window: w, opts: opts}
 	estimate, sizes := s.estimator(ctx, whole), e.sliceSizes
 	if estimate != nil { // Otherwise each slice depends on the size of the one before.
 		s.workers = e.cores()

@@ -15,8 +15,7 @@ func (r *Ruler) Carry(ctx context.Context, groups []*ledger.Group) error {
 	for _, g := range groups {
 		for failures := 1; ; failures++ {
 			_, err := r.change(ctx, &ledger.Command{Carry: g.Record()})
-			var refused *ledger.RefusedError
-			if errors.As(err, &refused) {
+			if _, ok := errors.AsType[*ledger.RefusedError](err); ok {
 				r.opts.Logger.Error("The cluster rejected a rule group of this node; the group is not carried over", "group", g.Key.String(), "err", err)
 				break
 			}

@@ -61,12 +61,12 @@ func managed(all []*ledger.Group, namespace string) (groups []*ledger.Group) {
 // SetGroup stores a rule group, or replaces the text of an existing one. It returns once the change is committed and applied
 // on this node. A new group is local, and an existing one keeps its mode: tools that edit groups do not know of modes.
 func (r *Ruler) SetGroup(ctx context.Context, owner, namespace string, text []byte) error {
-	return r.setGroup(ctx, ledger.Set{Source: ledger.Source{Owner: owner, Namespace: namespace}, KeepMode: true}, text)
+	return r.setGroup(ctx, ledger.Set{Owner: owner, Namespace: namespace, KeepMode: true}, text)
 }
 
 // SetGroupMode is SetGroup with a mode.
 func (r *Ruler) SetGroupMode(ctx context.Context, owner, namespace string, text []byte, mode rules.Mode) error {
-	return r.setGroup(ctx, ledger.Set{Source: ledger.Source{Owner: owner, Namespace: namespace, Mode: mode}}, text)
+	return r.setGroup(ctx, ledger.Set{Owner: owner, Namespace: namespace, Mode: mode}, text)
 }
 
 // setGroup completes a command with the group in text, and proposes it.
@@ -120,7 +120,7 @@ func (r *Ruler) RemoveGroup(ctx context.Context, k rules.Key) error {
 	if err := cmp.Or(checkOwner(k.Owner), checkNamespace(k.Namespace), r.refuseFile(k)); err != nil {
 		return err
 	}
-	if err := r.set(ctx, ledger.Set{Source: ledger.Source{Owner: k.Owner, Namespace: k.Namespace, Name: k.Name}}); err != nil {
+	if err := r.set(ctx, ledger.Set{Owner: k.Owner, Namespace: k.Namespace, Name: k.Name}); err != nil {
 		return err
 	}
 	return r.await(ctx, func(v *ledger.View) bool {

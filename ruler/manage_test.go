@@ -40,9 +40,9 @@ func TestStatusOfUnreadable(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		f := newFleet(t, 1)
 		f.start(0)
-		c := ledger.Command{Set: &ledger.Set{Source: ledger.Source{
+		c := ledger.Command{Set: &ledger.Set{
 			Namespace: "new", Name: "g", YAML: "name: g\nlabels: {team: x}\nrules:\n- {record: a, expr: 'newest_function(b)'}\n- {alert: A, expr: 'up == 0', for: 1m}\n",
-		}}}
+		}}
 		_, err := ledger.DecodeResult(f.nodes[0].ledger.Apply(c.Encode()), 0)
 		require.NoError(t, err)
 		synctest.Wait()
@@ -114,7 +114,7 @@ func TestCarry(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		before := ledger.New()
 		for _, name := range []string{"a", "b"} {
-			c := ledger.Command{Set: &ledger.Set{Source: ledger.Source{Namespace: "team", Name: name, YAML: "name: " + name + "\nrules: []\n"}}}
+			c := ledger.Command{Set: &ledger.Set{Namespace: "team", Name: name, YAML: "name: " + name + "\nrules: []\n"}}
 			before.Apply(c.Encode())
 		}
 		view, _ := before.View()

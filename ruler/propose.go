@@ -96,8 +96,7 @@ func (r *Ruler) proposeBatch(ctx context.Context, batch []proposal) {
 		c.Evaluated[i] = *p.evaluated
 	}
 	result, err := r.change(ctx, c)
-	var refused *ledger.RefusedError
-	if errors.As(err, &refused) { // A single evaluation is too large, and would be again.
+	if _, ok := errors.AsType[*ledger.RefusedError](err); ok { // A single evaluation is too large, and would be again.
 		result, err = &ledger.Result{Verdicts: slices.Repeat([]ledger.Verdict{ledger.Full}, len(batch))}, nil
 	}
 	r.metrics.batch.Observe(float64(len(batch)))

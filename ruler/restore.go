@@ -57,7 +57,7 @@ func (r *Ruler) MirrorGroups(ctx context.Context, all []ledger.Source, prune boo
 		if wanted[g.Key] || !prune {
 			continue
 		}
-		if err := r.set(ctx, ledger.Set{Source: ledger.Source{Owner: g.Key.Owner, Namespace: g.Key.Namespace, Name: g.Key.Name}}); err != nil && !errors.Is(err, ErrNotFound) {
+		if err := r.set(ctx, ledger.Set{Owner: g.Key.Owner, Namespace: g.Key.Namespace, Name: g.Key.Name}); err != nil && !errors.Is(err, ErrNotFound) {
 			return fmt.Errorf("remove rule group %.200q: %w", g.Key, err)
 		}
 		r.opts.Logger.Info("Removed a rule group that the primary does not have", "group", g.Key.String())

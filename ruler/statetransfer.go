@@ -227,8 +227,7 @@ func (r *Ruler) transferState(ctx context.Context, h *stateTransfer) {
 	key := h.group.Key
 	for failures := 1; ; failures++ {
 		_, err := r.change(ctx, &ledger.Command{StateTransfer: c})
-		var refused *ledger.RefusedError
-		if errors.As(err, &refused) {
+		if _, ok := errors.AsType[*ledger.RefusedError](err); ok {
 			r.opts.Logger.Warn("Could not carry over alerts from another rule group; the rules start without them", "group", key.String(), "err", err)
 			return
 		}

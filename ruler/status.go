@@ -125,7 +125,7 @@ func (r *Ruler) centralAlerts(view *ledger.View, s *scope.Scope, take func(int64
 			place, ok := places[g.Key.Name]
 			if !ok {
 				place, places[g.Key.Name] = len(groups), len(groups)
-				groups = append(groups, GroupStatus{Key: rules.Key{Name: g.Key.Name}, Central: true, Interval: p.group.Interval, Began: time.UnixMilli(g.Began)})
+				groups = append(groups, GroupStatus{Name: g.Key.Name, Central: true, Interval: p.group.Interval, Began: time.UnixMilli(g.Began)})
 			}
 			groups[place].Rules = append(groups[place].Rules, RuleStatus{Kind: rules.Alerting, Name: rule.Name, For: rule.For, Evaluated: true, Alerts: visible})
 		}

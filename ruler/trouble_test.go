@@ -352,7 +352,7 @@ func TestNoRoomForAlerts(t *testing.T) {
 		// The ledger is filled by a group that no node can parse, so it never changes.
 		quarter := strings.Repeat("x", ledger.MaxBytes/4-5000)
 		fill := ledger.Command{Carry: &ledger.Record{
-			Source: ledger.Source{Namespace: "x", Name: "x", YAML: "x"}, Origin: ledger.FromAPI,
+			Namespace: "x", Name: "x", YAML: "x", Origin: ledger.FromAPI,
 			Alerts: []ledger.Change{{Rule: 1, Put: []ledger.Alert{{Labels: ledger.LabelSet{"a", quarter, "b", quarter, "c", quarter, "d", quarter}}}}},
 		}}
 		command := fill.Encode()

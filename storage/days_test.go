@@ -84,7 +84,7 @@ func TestDeletionTurnsOffDailyWindowsOnlyForItsSeries(t *testing.T) {
 	require.Equal(t, selected{dayMillis, whole - 60}, selectByDays(t, db, "0"))
 	require.Less(t, estimate("0"), 2*daily)
 
-	erase := chunk.Correction{Fingerprint: series.Labels(key("1")).Fingerprint(), Span: series.Span{Mint: midnight, Maxt: midnight}, Step: 1}
+	erase := chunk.Correction{Fingerprint: series.Labels(key("1")).Fingerprint(), Mint: midnight, Maxt: midnight, Step: 1}
 	encoded, _, err := chunk.Corrections{erase}.Encode(math.MaxInt)
 	require.NoError(t, err)
 	require.NoError(t, db.Correct(t.Context(), 0, encoded))

@@ -105,7 +105,7 @@ func (in *importing) addTo(name keys.Part, s chunk.Series, finish finisher) erro
 	}
 	s = left[0]
 	s.Chunks = slices.Clone(s.Chunks) // The caller may reuse the list.
-	in.unfinished = append(in.unfinished, unfinishedSeries{partRow: partRow{Series: s}, part: name, finish: finish})
+	in.unfinished = append(in.unfinished, unfinishedSeries{Series: s, part: name, finish: finish})
 	in.unfinishedBytes += memoryOf(s)
 	if in.unfinishedBytes < int64(in.workers)*mergeWorkerBytes {
 		return nil

@@ -177,7 +177,7 @@ func TestCorrectionDuringRewrite(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				s := newBusyStore(t, 1)
-				erase := chunk.Correction{Fingerprint: series.Labels(key("0")).Fingerprint(), Span: series.Span{Mint: c.day, Maxt: c.day + hour}, Step: 1}
+				erase := chunk.Correction{Fingerprint: series.Labels(key("0")).Fingerprint(), Mint: c.day, Maxt: c.day + hour, Step: 1}
 				encoded, _, err := chunk.Corrections{erase}.Encode(math.MaxInt)
 				require.NoError(t, err)
 

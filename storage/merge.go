@@ -86,7 +86,7 @@ func (m *merge) run(interrupted func() error) (builtParts, error) {
 			return err
 		}
 		if m.unchanged(pieces) {
-			return batch.add(mergedSeries{partRow: partRow{Series: pieces[0].Series, days: pieces[1].Chunks}, finished: true})
+			return batch.add(mergedSeries{Series: pieces[0].Series, days: pieces[1].Chunks, finished: true})
 		}
 
 		chunks, err = m.appendVisible(chunks[:0], pieces)
@@ -97,7 +97,7 @@ func (m *merge) run(interrupted func() error) (builtParts, error) {
 		s := pieces[0].Series
 		s.Chunks = chunks
 		slices.SortStableFunc(chunks, func(a, b chunk.Chunk) int { return cmp.Compare(a.MinT, b.MinT) })
-		return batch.add(mergedSeries{partRow: partRow{Series: s}})
+		return batch.add(mergedSeries{Series: s})
 	})
 	if failed, ok := errors.AsType[*block.ScanError](err); ok {
 		err = m.scanError(failed)

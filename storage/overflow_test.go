@@ -87,7 +87,7 @@ func TestOverflowPartsOfWindows(t *testing.T) {
 	many := make([]chunk.Chunk, chunk.MaxRowChunks+1)
 	name := keys.Part{Tier: keys.M5, Start: midnight, Seq: 7}
 	var parts []retained
-	require.NoError(t, eachRow(name, dayMillis, partRow{Series: chunk.Series{Chunks: many}, days: many[:1]}, func(p keys.Part, row partRow) error {
+	require.NoError(t, eachRow(name, dayMillis, partRow{Chunks: many, days: many[:1]}, func(p keys.Part, row partRow) error {
 		require.Equal(t, len(row.Chunks), len(row.days), "windows of a day must cover the same samples as their part")
 		parts = append(parts, retained{start: p.Start, width: widths[p.Tier], overflow: len(parts) > 0})
 		return nil
@@ -102,6 +102,6 @@ func TestOverflowPartsOfWindows(t *testing.T) {
 	require.False(t, isDue)
 
 	name.Start += dayMillis - time.Minute.Milliseconds()
-	err := eachRow(name, dayMillis, partRow{Series: chunk.Series{Chunks: many}}, func(keys.Part, partRow) error { return nil })
+	err := eachRow(name, dayMillis, partRow{Chunks: many}, func(keys.Part, partRow) error { return nil })
 	require.ErrorIs(t, err, chunk.ErrTooLarge, "a part of the next day must not get these samples")
 }

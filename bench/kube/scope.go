@@ -21,9 +21,9 @@ type metrics map[string]signal
 // target returns the scope of a new scrape target with pairs of label names and values.
 func (c *Cluster) target(pairs ...string) scope {
 	s := scope{
-		schedule: schedule{lifetime: c.recent(), stride: 1, offset: c.random.Int64N(intervalMillis)},
-		cluster:  c,
-		labels:   map[string]string{"cluster": c.Examples["cluster"], "prometheus": "monitoring/k8s"},
+		lifetime: c.recent(), stride: 1, offset: c.random.Int64N(intervalMillis),
+		cluster: c,
+		labels:  map[string]string{"cluster": c.Examples["cluster"], "prometheus": "monitoring/k8s"},
 	}
 	return s.label(pairs...)
 }

@@ -105,7 +105,7 @@ func (w *scrapeWriter) nextSeries(a Audience, name, le string) *prompb.TimeSerie
 			labels = append(labels, prompb.Label{Name: "le", Value: le})
 		}
 		slices.SortFunc(labels, func(a, b prompb.Label) int { return cmp.Compare(a.Name, b.Name) })
-		w.series = append(w.series, addressedSeries{TimeSeries: prompb.TimeSeries{Labels: labels}, audience: a})
+		w.series = append(w.series, addressedSeries{Labels: labels, audience: a})
 	}
 	w.next++
 	return &w.series[w.next-1].TimeSeries

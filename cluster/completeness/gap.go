@@ -96,7 +96,7 @@ func (s Sources) Collect() (gaps []Gap) {
 	expired, loss := s.Horizons()
 	add(Expired, expired)
 	if loss.Shards != nil {
-		add(Lost, []placement.Gap{{Shards: loss.Shards, Span: series.Span{Mint: math.MinInt64, Maxt: loss.Before - 1}}})
+		add(Lost, []placement.Gap{{Shards: loss.Shards, Mint: math.MinInt64, Maxt: loss.Before - 1}})
 	}
 
 	// These end only after repair has got the gap of a loss. In this order, that is in at least one of Unverified and Own.

@@ -13,8 +13,8 @@ import (
 var (
 	replica, writer, deadWriter = placement.NodeID{1}, placement.NodeID{2}, placement.NodeID{3}
 
-	open   = placement.Gap{Node: replica, Span: series.Span{Mint: 100, Maxt: math.MaxInt64}}
-	closed = placement.Gap{Node: replica, Span: series.Span{Mint: 100, Maxt: 200}}
+	open   = placement.Gap{Node: replica, Mint: 100, Maxt: math.MaxInt64}
+	closed = placement.Gap{Node: replica, Mint: 100, Maxt: 200}
 	loss   = Loss{Shards: &series.ShardSet{Bits: 2}, Before: 300}
 )
 

@@ -196,11 +196,9 @@ func (g *Group) spawn(f func(*raft.Raft)) error {
 	if g.mu.state != running || r == nil {
 		return ErrClosed
 	}
-	g.mu.asking.Add(1)
-	go func() {
-		defer g.mu.asking.Done()
+	g.mu.asking.Go(func() {
 		f(r)
-	}()
+	})
 	return nil
 }
 

@@ -19,7 +19,7 @@ import (
 
 // servers parses a list like "1 2 3-": nodes 1 and 2 are voters, node 3 is not.
 func servers(text string) (all []Server) {
-	for _, w := range strings.Fields(text) {
+	for w := range strings.FieldsSeq(text) {
 		var n int
 		_, err := fmt.Sscanf(w, "%d", &n)
 		if err != nil {
@@ -287,7 +287,7 @@ func after(now []Server, c change) []Server {
 
 // candidates parses a list like "1a 2b!30s": node 1 in zone a, and node 2 in zone b, dead for 30 s.
 func candidates(text string) (all []Candidate) {
-	for _, w := range strings.Fields(text) {
+	for w := range strings.FieldsSeq(text) {
 		w, dead, isDead := strings.Cut(w, "!")
 		var n int
 		var zone string

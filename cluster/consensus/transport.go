@@ -277,7 +277,7 @@ func (t transport) AppendEntries(id raft.ServerID, at raft.ServerAddress, ask *r
 // accepted returns the answer to a heartbeat that changes nothing. It shares no memory with the request: Raft uses both again,
 // and decodes the next answer in place.
 func accepted(ask *raft.AppendEntriesRequest) *raft.AppendEntriesResponse {
-	return &raft.AppendEntriesResponse{RPCHeader: raft.RPCHeader{ProtocolVersion: ask.ProtocolVersion}, Term: ask.Term, Success: true}
+	return &raft.AppendEntriesResponse{ProtocolVersion: ask.ProtocolVersion, Term: ask.Term, Success: true}
 }
 
 // By default, a Raft server rejects a candidate that is not a voter in its own configuration. But it may not know of

@@ -38,7 +38,7 @@ func Behind(p *placement.Placement, pending []Deletion, done func(placement.Node
 		for _, n := range p.Nodes { // in a fixed order
 			if shards[n.ID] != nil {
 				all = append(all, placement.Gap{
-					Node: n.ID, Shards: shards[n.ID], Span: series.Span{Mint: d.Mint, Maxt: d.Maxt}, Kind: placement.HasDeleted,
+					Node: n.ID, Shards: shards[n.ID], Mint: d.Mint, Maxt: d.Maxt, Kind: placement.HasDeleted,
 				})
 			}
 		}

@@ -211,7 +211,7 @@ func (w *world) beats(tracker *Tracker, ids ...placement.NodeID) {
 }
 
 func want(from time.Time) []placement.Gap {
-	return []placement.Gap{{Node: nodeA, Span: series.Span{Mint: from.Add(-lateness).UnixMilli(), Maxt: math.MaxInt64}}}
+	return []placement.Gap{{Node: nodeA, Mint: from.Add(-lateness).UnixMilli(), Maxt: math.MaxInt64}}
 }
 
 // Gaps survive a restart.

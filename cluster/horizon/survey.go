@@ -165,7 +165,7 @@ func (s *survey) gaps() (gaps []placement.Gap) {
 	}
 
 	add := func(id placement.NodeID, shards *series.ShardSet, before int64, kind placement.GapKind) {
-		gaps = append(gaps, placement.Gap{Node: id, Shards: shards, Span: series.Span{Mint: oldest, Maxt: before - 1}, Kind: kind})
+		gaps = append(gaps, placement.Gap{Node: id, Shards: shards, Mint: oldest, Maxt: before - 1, Kind: kind})
 	}
 	for _, n := range s.placement.Nodes {
 		// As in oldest, nobody expects expired samples of a node that is down. Other nodes can have a few, because a copy takes

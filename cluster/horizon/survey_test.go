@@ -47,7 +47,7 @@ func TestHorizonLastsWhileOlderSamplesMayExist(t *testing.T) {
 		s := newSurvey(t, c.other, c.alive)
 		var want []placement.Gap
 		if c.gapFrom != 0 {
-			want = []placement.Gap{{Node: self, Span: series.Span{Mint: days(c.gapFrom), Maxt: days(20) - 1}, Kind: placement.Expired}}
+			want = []placement.Gap{{Node: self, Mint: days(c.gapFrom), Maxt: days(20) - 1, Kind: placement.Expired}}
 		}
 		require.Equal(t, want, s.gaps(), name)
 		require.Equal(t, c.horizon, s.next(s.announced[self].record).Before, name)
@@ -83,7 +83,7 @@ func TestHorizonOutlastsTheFirstAnnouncement(t *testing.T) {
 	s.settling, s.recentOldest = true, days(10)
 	require.Equal(t, days(20), s.next(s.announced[self].record).Before)
 
-	gap := placement.Gap{Node: self, Span: series.Span{Mint: days(10), Maxt: days(20) - 1}, Kind: placement.Expired}
+	gap := placement.Gap{Node: self, Mint: days(10), Maxt: days(20) - 1, Kind: placement.Expired}
 	require.Equal(t, []placement.Gap{gap}, s.gaps(), "this node would be read as if it were whole")
 }
 
@@ -110,7 +110,7 @@ func TestLossesMerge(t *testing.T) {
 const exampleEntry = `{"version":1,"before":1,"copied":{"shards":"Aw==","before":2},"loss":{"shards":"gA==","before":3,"epoch":41},"acknowledged":17,"oldest":0}`
 
 func TestFormat(t *testing.T) {
-	want := &announcement{record: record{Version: 1, Before: 1, Copied: cut{bitmapOf(0, 1), 2}, Loss: loss{cut{bitmapOf(7), 3}, 41}, Acknowledged: 17}}
+	want := &announcement{Version: 1, Before: 1, Copied: cut{bitmapOf(0, 1), 2}, Loss: loss{cut{bitmapOf(7), 3}, 41}, Acknowledged: 17}
 	require.Equal(t, want, decodeAnnouncement([]byte(exampleEntry)))
 	require.JSONEq(t, exampleEntry, string(durable.Encode(want)))
 	require.Nil(t, decodeAnnouncement([]byte(`{"version":2}`)))

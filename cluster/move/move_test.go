@@ -61,7 +61,7 @@ func newWorld(t *testing.T, n int) *world {
 // rawDays returns an extent for each day up to today, which is too large to share a request with another one.
 func rawDays(_ context.Context, _ *series.ShardSet, within series.Span) (all []series.Extent, _ error) {
 	for at := floor(within.Mint, day); at <= min(within.Maxt, time.Now().UnixMilli()); at += day {
-		all = append(all, series.Extent{Span: series.Span{Mint: at, Maxt: at + day - 1}, Bytes: littleBytes})
+		all = append(all, series.Extent{Mint: at, Maxt: at + day - 1, Bytes: littleBytes})
 	}
 	return all, nil
 }

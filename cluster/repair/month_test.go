@@ -185,12 +185,12 @@ func TestCheckerForgetsAndLimitsVerdicts(t *testing.T) {
 	inAgedWorld(t, func(t *testing.T, w *world, one *member) {
 		defer w.startTogether()()
 		w.waitForPass()
-		request := checkRequest{epoch: w.placement.Epoch, DigestRequest: DigestRequest{Shards: setOf(w.placement.Bits, []series.Shard{0}), Slot: 1}}
+		request := checkRequest{epoch: w.placement.Epoch, Shards: setOf(w.placement.Bits, []series.Shard{0}), Slot: 1}
 
 		known := <-one.verdicts
 		known.expire(request.epoch, time.Now())
 		for i := int64(1); len(known.equal) < maxVerdicts; i++ {
-			known.equal[verdictKey{Span: series.Span{Mint: i}}] = time.Now()
+			known.equal[verdictKey{Mint: i}] = time.Now()
 		}
 		one.verdicts <- known
 

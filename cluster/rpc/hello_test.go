@@ -120,7 +120,7 @@ func TestRefusals(t *testing.T) {
 	refused(twin, Peer{id(5), b.peer.Addr}, Refused, refusedSelf, "the caller's own ID 00000000-0000-0000-0000-000000000002")
 	_, err := later.Call(soon(t), b.peer, "echo", nil)
 	require.NoError(t, err)
-	later.methods["bulk"] = &method{Method: Method{Name: "bulk", Class: Bulk}}
+	later.methods["bulk"] = &method{Name: "bulk", Class: Bulk}
 	_, err = later.Call(soon(t), b.peer, "bulk", nil)
 	require.Equal(t, Unavailable, CodeOf(err))
 	require.ErrorContains(t, err, "it has 1 connections of this node already")

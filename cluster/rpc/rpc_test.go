@@ -50,7 +50,7 @@ func TestErrorsCross(t *testing.T) {
 		})
 	})
 	for _, name := range []string{"long", "wrapped", "ok", "silent", "chatty", "only-a"} {
-		a.methods[name] = &method{Method: Method{Name: name, MaxMessage: 1}}
+		a.methods[name] = &method{Name: name, MaxMessage: 1}
 	}
 	for _, c := range []struct {
 		method string
@@ -252,12 +252,12 @@ func TestTooLarge(t *testing.T) {
 	require.Equal(t, 1, value(a.metrics.limits[limitMessage]))
 
 	// The other side has a limit of its own.
-	a.methods["echo"] = &method{Method: Method{Name: "echo", MaxMessage: 8 << 20}}
+	a.methods["echo"] = &method{Name: "echo", MaxMessage: 8 << 20}
 	_, err = a.Call(soon(t), b.peer, "echo", make([]byte, 2<<20))
 	require.Equal(t, Invalid, CodeOf(err))
 	require.ErrorContains(t, err, "more than 1048576 bytes")
-	a.methods["echo"] = &method{Method: Method{Name: "echo", MaxMessage: 100}}
-	b.methods["echo"] = &method{Method: Method{Name: "echo", MaxMessage: 8 << 20}, handler: func(_ context.Context, _ Identity, s Stream) error {
+	a.methods["echo"] = &method{Name: "echo", MaxMessage: 100}
+	b.methods["echo"] = &method{Name: "echo", MaxMessage: 8 << 20, handler: func(_ context.Context, _ Identity, s Stream) error {
 		return s.Send(make([]byte, 1000))
 	}}
 	_, err = a.Call(soon(t), b.peer, "echo", nil)

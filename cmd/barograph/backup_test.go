@@ -183,7 +183,7 @@ func TestBackupNow(t *testing.T) {
 		responses <- text
 	}
 	var out, errs bytes.Buffer
-	c := &clusterClient{target: target{url: server.URL}}
+	c := &clusterClient{url: server.URL}
 	require.NoError(t, c.backUp(t.Context(), streams{out: &out, err: &errs}, url.Values{"start_over": {"true"}}))
 	require.Equal(t, "Uploaded 1.0 kB so far; 3 days of samples are left.\nwarning: look\n", errs.String())
 	require.Equal(t, "The backup of cluster ab12 from 2026-01-02T12:01:00.500Z is complete. It uploaded 1.5 kB.\n", out.String())

@@ -10,7 +10,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/storage/coverage"
-	"github.com/barograph-db/barograph/storage/series"
 )
 
 func TestCommandsReportRecordedLosses(t *testing.T) {
@@ -21,7 +20,7 @@ func TestCommandsReportRecordedLosses(t *testing.T) {
 			b := writeBackups(t, dir, "ab12", "prod")
 			m := b.newest
 			m.Time += 60_000
-			m.Coverage = coverage.Lacking(coverage.Missing{Cause: cause, Span: series.Span{Mint: math.MinInt64, Maxt: january1}})
+			m.Coverage = coverage.Lacking(coverage.Missing{Cause: cause, Mint: math.MinInt64, Maxt: january1})
 			b.put(t, m)
 
 			target := newRestoreTarget(t)

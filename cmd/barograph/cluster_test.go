@@ -164,7 +164,7 @@ func statuses(t *testing.T, list ...cluster.Status) *clusterClient {
 		assert.NoError(t, json.NewEncoder(w).Encode(map[string]any{"status": "success", "data": s}))
 	}))
 	t.Cleanup(server.Close)
-	return &clusterClient{target: target{url: server.URL}, node: "b", wait: true, watch: true}
+	return &clusterClient{url: server.URL, node: "b", wait: true, watch: true}
 }
 
 // A draining node is followed until it has no shards, also while the queried node restarts.

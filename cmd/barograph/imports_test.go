@@ -123,8 +123,7 @@ func goList(t *testing.T, args ...string) []listedPackage {
 	cmd := exec.Command("go", append([]string{"list", "-json=ImportPath,Name,Doc,GoFiles,Imports"}, args...)...)
 	cmd.Dir = "../.."
 	out, err := cmd.Output()
-	var exit *exec.ExitError
-	if errors.As(err, &exit) {
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 		t.Fatalf("go list: %s", exit.Stderr)
 	}
 	require.NoError(t, err)

@@ -206,7 +206,7 @@ func TestDocsOfNames(t *testing.T) {
 		flags["--"+f.Name] = true
 	}
 	for _, m := range regexp.MustCompile("(?m)^\\| (`--.*`) \\| [^|]*\\|$").FindAllStringSubmatch(pages["docs/reference/configuration.md"], -1) {
-		for _, name := range strings.Split(m[1], ", ") { // The list of Prometheus' flags that have another name, or none.
+		for name := range strings.SplitSeq(m[1], ", ") { // The list of Prometheus' flags that have another name, or none.
 			flags[strings.Trim(name, "`")] = true
 		}
 	}

@@ -290,11 +290,12 @@ type indexLine struct {
 }
 
 func (r indexLine) String() string {
-	s := fmt.Sprintf("  %s, %d bytes", strings.TrimSpace(r.Section+" "+r.Name), r.Bytes)
+	var s strings.Builder
+	fmt.Fprintf(&s, "  %s, %d bytes", strings.TrimSpace(r.Section+" "+r.Name), r.Bytes)
 	for _, c := range r.Content {
-		s += "\n    " + c
+		s.WriteString("\n    " + c)
 	}
-	return s
+	return s.String()
 }
 
 func (d *dump) dumpIndex(db *pebble.DB, p *block.Part) error {

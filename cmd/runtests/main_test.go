@@ -160,8 +160,8 @@ func TestSuitesInRealTimeTakeTwoSlots(t *testing.T) {
 		suites := []*suite{ // The weights are durations in minutes.
 			{pkg: &testPackage{dir: "a"}, weight: 1},
 			{pkg: &testPackage{dir: "b"}, weight: 2},
-			{pkg: &testPackage{dir: "c", testFiles: testFiles{builds: true}}, weight: 10},
-			{pkg: &testPackage{dir: "d", testFiles: testFiles{builds: true}}, weight: 10},
+			{pkg: &testPackage{dir: "c", builds: true}, weight: 10},
+			{pkg: &testPackage{dir: "d", builds: true}, weight: 10},
 			{pkg: &testPackage{dir: "e"}, weight: 3},
 			{pkg: &testPackage{dir: "f"}, weight: 7},
 			{pkg: &testPackage{dir: "g"}, weight: 1},

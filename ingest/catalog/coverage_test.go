@@ -14,7 +14,7 @@ import (
 )
 
 func TestGoldenSnapshotCoverage(t *testing.T) {
-	lost := coverage.Missing{Cause: coverage.Lost, Span: series.Span{Mint: 1000, Maxt: 2000}, Warning: "a node was removed"}
+	lost := coverage.Missing{Cause: coverage.Lost, Mint: 1000, Maxt: 2000, Warning: "a node was removed"}
 	isolated := coverage.Missing{Cause: coverage.Isolated, Span: series.Always(), Warning: "the node is isolated"}
 	otherShards := coverage.Missing{Cause: coverage.Unreachable, Span: series.Always()}
 	want := &SnapshotCoverage{Cluster: coverage.Lacking(lost), Replica: coverage.Lacking(isolated)}

@@ -24,12 +24,12 @@ func TestOptions(t *testing.T) {
 	for _, o := range []Options{
 		{ClusterLabel: "x", ReplicaLabel: "x"},
 		{ReplicaLabel: "__name__"},
-		{Settings: Settings{Failover: time.Second}},
-		{Settings: Settings{Failover: 48 * time.Hour}},
-		{Settings: Settings{Update: time.Millisecond}},
-		{Settings: Settings{Update: 25 * time.Second}},
-		{Settings: Settings{MaxClusters: -1}},
-		{Settings: Settings{KeepBytes: -1}},
+		{Failover: time.Second},
+		{Failover: 48 * time.Hour},
+		{Update: time.Millisecond},
+		{Update: 25 * time.Second},
+		{MaxClusters: -1},
+		{KeepBytes: -1},
 	} {
 		o.EnsureDefaults()
 		require.Error(t, o.Validate(), "%+v", o)

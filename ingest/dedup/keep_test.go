@@ -171,7 +171,7 @@ func TestNobodySaysWhatWasTaken(t *testing.T) {
 func TestKeptIsBounded(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		const most = 10 << 10
-		c := newNodes(t, 2, Options{Settings: Settings{KeepBytes: most}})
+		c := newNodes(t, 2, Options{KeepBytes: most})
 		defer c.stop()
 		e := c.list[0]
 		c.sendNow(1, "a")

@@ -209,7 +209,7 @@ func TestGoldenScripts(t *testing.T) {
 			require.NoError(t, err)
 			var out strings.Builder
 			bubble.Test(t, func(t *testing.T) {
-				c := newNodes(t, 2, Options{Settings: Settings{MaxClusters: 2}})
+				c := newNodes(t, 2, Options{MaxClusters: 2})
 				defer c.stop()
 				for line := range strings.Lines(string(text)) {
 					line, _, _ = strings.Cut(strings.TrimRight(line, "\n"), " => ")

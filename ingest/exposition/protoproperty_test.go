@@ -28,7 +28,7 @@ type protoSource struct {
 func (s *protoSource) labels() (ls []*dto.LabelPair) {
 	for _, n := range []string{"job", "path", "drop"} {
 		if s.chance(2) {
-			ls = append(ls, &dto.LabelPair{Name: &n, Value: proto.String(s.pick("1", "2", "", "ü", "a b"))})
+			ls = append(ls, &dto.LabelPair{Name: &n, Value: new(s.pick("1", "2", "", "ü", "a b"))})
 		}
 	}
 	return ls
@@ -38,7 +38,7 @@ func (s *protoSource) exemplar() *dto.Exemplar {
 	if !s.chance(4) {
 		return nil
 	}
-	e := &dto.Exemplar{Value: proto.Float64(float64(s.rng.IntN(3))), Label: []*dto.LabelPair{{Name: proto.String("trace_id"), Value: proto.String(s.pick("a", "b"))}}}
+	e := &dto.Exemplar{Value: new(float64(s.rng.IntN(3))), Label: []*dto.LabelPair{{Name: new("trace_id"), Value: new(s.pick("a", "b"))}}}
 	if s.chance(2) {
 		e.Timestamp = s.stamp()
 	}
@@ -50,13 +50,13 @@ func (s *protoSource) stamp() *timestamppb.Timestamp {
 }
 
 func (s *protoSource) float() *float64 {
-	return proto.Float64([]float64{0, 1, math.NaN(), math.Inf(1), s.rng.NormFloat64(), float64(s.rng.IntN(1e6))}[s.rng.IntN(6)])
+	return new([]float64{0, 1, math.NaN(), math.Inf(1), s.rng.NormFloat64(), float64(s.rng.IntN(1e6))}[s.rng.IntN(6)])
 }
 
 func (s *protoSource) metric(kind dto.MetricType) *dto.Metric {
 	m := &dto.Metric{Label: s.labels()}
 	if s.chance(20) {
-		m.TimestampMs = proto.Int64(1_700_000_000_000 + int64(s.rng.IntN(3)))
+		m.TimestampMs = new(1_700_000_000_000 + int64(s.rng.IntN(3)))
 	}
 	switch kind {
 	case dto.MetricType_COUNTER:
@@ -69,9 +69,9 @@ func (s *protoSource) metric(kind dto.MetricType) *dto.Metric {
 	case dto.MetricType_UNTYPED:
 		m.Untyped = &dto.Untyped{Value: s.float()}
 	case dto.MetricType_SUMMARY:
-		m.Summary = &dto.Summary{SampleCount: proto.Uint64(s.rng.Uint64N(1e6)), SampleSum: s.float()}
+		m.Summary = &dto.Summary{SampleCount: new(s.rng.Uint64N(1e6)), SampleSum: s.float()}
 		for i := range s.rng.IntN(4) {
-			m.Summary.Quantile = append(m.Summary.Quantile, &dto.Quantile{Quantile: proto.Float64(float64(i) / 4), Value: s.float()})
+			m.Summary.Quantile = append(m.Summary.Quantile, &dto.Quantile{Quantile: new(float64(i) / 4), Value: s.float()})
 		}
 	default:
 		m.Histogram = s.histogram()
@@ -80,7 +80,7 @@ func (s *protoSource) metric(kind dto.MetricType) *dto.Metric {
 }
 
 func (s *protoSource) histogram() *dto.Histogram {
-	h := &dto.Histogram{SampleCount: proto.Uint64(s.rng.Uint64N(1e6)), SampleSum: s.float()}
+	h := &dto.Histogram{SampleCount: new(s.rng.Uint64N(1e6)), SampleSum: s.float()}
 	if s.chance(3) {
 		h.CreatedTimestamp = s.stamp()
 	}
@@ -90,15 +90,15 @@ func (s *protoSource) histogram() *dto.Histogram {
 		if i == n-1 && s.chance(2) {
 			bound = math.Inf(1)
 		}
-		h.Bucket = append(h.Bucket, &dto.Bucket{CumulativeCount: proto.Uint64(s.rng.Uint64N(1e6)), UpperBound: &bound, Exemplar: s.exemplar()})
+		h.Bucket = append(h.Bucket, &dto.Bucket{CumulativeCount: new(s.rng.Uint64N(1e6)), UpperBound: &bound, Exemplar: s.exemplar()})
 	}
 	if s.chance(2) {
 		return h
 	}
 	// The native part.
-	h.Schema, h.ZeroThreshold, h.ZeroCount = proto.Int32(int32(s.rng.IntN(14))-4), proto.Float64(1e-128), proto.Uint64(s.rng.Uint64N(3))
+	h.Schema, h.ZeroThreshold, h.ZeroCount = new(int32(s.rng.IntN(14))-4), new(1e-128), new(s.rng.Uint64N(3))
 	if s.chance(5) {
-		h.SampleCountFloat, h.ZeroCountFloat = proto.Float64(5.5), proto.Float64(0.5)
+		h.SampleCountFloat, h.ZeroCountFloat = new(5.5), new(0.5)
 		h.PositiveSpan = []*dto.BucketSpan{{Offset: proto.Int32(-2), Length: proto.Uint32(2)}}
 		h.PositiveCount = []float64{1.5, 0}
 		return h
@@ -106,7 +106,7 @@ func (s *protoSource) histogram() *dto.Histogram {
 	spans := func() (out []*dto.BucketSpan, deltas []int64) {
 		for range s.rng.IntN(3) {
 			n := s.rng.IntN(4)
-			out = append(out, &dto.BucketSpan{Offset: proto.Int32(int32(s.rng.IntN(5))), Length: proto.Uint32(uint32(n))})
+			out = append(out, &dto.BucketSpan{Offset: new(int32(s.rng.IntN(5))), Length: new(uint32(n))})
 			for range n {
 				deltas = append(deltas, int64(s.rng.IntN(5)-2))
 			}
@@ -128,12 +128,12 @@ func (s *protoSource) histogram() *dto.Histogram {
 
 func (s *protoSource) protoFamily() *dto.MetricFamily {
 	kind := dto.MetricType(s.rng.IntN(6))
-	f := &dto.MetricFamily{Name: proto.String(fmt.Sprintf("m%d", s.rng.IntN(20))), Type: &kind}
+	f := &dto.MetricFamily{Name: new(fmt.Sprintf("m%d", s.rng.IntN(20))), Type: &kind}
 	if !s.chance(4) {
-		f.Help = proto.String(s.pick("", "Some text.", "ü"))
+		f.Help = new(s.pick("", "Some text.", "ü"))
 	}
 	if s.chance(4) {
-		f.Unit = proto.String("seconds")
+		f.Unit = new("seconds")
 	}
 	for range s.rng.IntN(5) {
 		f.Metric = append(f.Metric, s.metric(kind))
@@ -168,7 +168,7 @@ func (s *protoSource) changeProto() {
 	case 3:
 		f.Metric = f.Metric[min(1, len(f.Metric)):]
 	case 4:
-		f.Help = proto.String(s.pick("x", "y"))
+		f.Help = new(s.pick("x", "y"))
 	}
 }
 

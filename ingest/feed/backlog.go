@@ -63,7 +63,7 @@ func (b Backlog) From(mint int64) Backlog {
 	if len(b) == 0 || b[0].Mint >= mint {
 		return b
 	}
-	return b.Without(TimeRange{Span: series.Span{Mint: b[0].Mint, Maxt: mint - 1}, Partitions: AllPartitions()})
+	return b.Without(TimeRange{Mint: b[0].Mint, Maxt: mint - 1, Partitions: AllPartitions()})
 }
 
 // Limit bounds the number of ranges by joining neighbours, together with the time between them.
@@ -73,7 +73,7 @@ func (b Backlog) Limit() Backlog {
 		first, second := b[at], b[at+1]
 		b = slices.Concat(b[:at], b[at+1:])
 		b[at] = BacklogRange{
-			Span:    series.Span{Mint: first.Mint, Maxt: second.Maxt},
+			Mint: first.Mint, Maxt: second.Maxt,
 			Changed: first.Changed.With(second.Changed), Unverified: first.Unverified.With(second.Unverified),
 		}
 	}

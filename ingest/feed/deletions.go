@@ -81,7 +81,7 @@ func (s *Deletions) Since(number uint64) (recent []Deletion, last uint64, all bo
 			continue
 		}
 		if ms, err := series.RestoreMatchers(one.Matchers); err == nil { // Apply has checked them.
-			recent = append(recent, Deletion{Span: series.Span{Mint: one.Mint, Maxt: one.Maxt}, Matchers: ms})
+			recent = append(recent, Deletion{Mint: one.Mint, Maxt: one.Maxt, Matchers: ms})
 		}
 	}
 	return recent, s.list.Last, number >= first

@@ -8,7 +8,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/storage/fields"
-	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/storagetest/golden"
 )
 
@@ -20,7 +19,7 @@ func TestGoldenDeletions(t *testing.T) {
 	add := func(after time.Duration, name string) {
 		t.Helper()
 		require.Empty(t, string(s.Apply(Record(at.Add(after), Deletion{
-			Span:     series.Span{Mint: 1, Maxt: 2},
+			Mint: 1, Maxt: 2,
 			Matchers: []*labels.Matcher{labels.MustNewMatcher(labels.MatchEqual, "__name__", name)},
 		}))))
 	}

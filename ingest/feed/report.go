@@ -68,7 +68,7 @@ func (r *Reporter) Report(ctx context.Context, since []byte) (Report, error) {
 	deletions, last := r.deleted(old)
 	next := stamp{at: now, stamps: found.Stamps, deleted: last}
 	report := Report{
-		Changes:   Changes{Stamp: next.encode(), Now: now, Changed: changes.JoinClosest(found.Spans)},
+		Stamp: next.encode(), Now: now, Changed: changes.JoinClosest(found.Spans),
 		Deletions: deletions, Rewritten: changes.JoinClosest(found.Rewritten), Postponed: found.Postponed,
 	}
 

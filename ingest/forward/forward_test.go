@@ -376,7 +376,7 @@ func TestShardsMove(t *testing.T) {
 func TestGapsOfCoordinators(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 6)
-		f, gap := c.nodes[0].forwarder, placement.Gap{Node: c.nodes[4].id, Span: series.Span{Mint: 1000, Maxt: math.MaxInt64}}
+		f, gap := c.nodes[0].forwarder, placement.Gap{Node: c.nodes[4].id, Mint: 1000, Maxt: math.MaxInt64}
 		c.nodes[0].mustWrite(t, plainBatch(100))
 		require.Empty(t, f.Gaps())
 

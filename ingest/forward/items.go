@@ -50,7 +50,7 @@ func rounds(r *ingest.Remote, buf *[]item, send func([]item) error) error {
 	}
 	for i := range r.Metadata {
 		m := &r.Metadata[i]
-		items = append(items, item{RemoteRun: ingest.RemoteRun{Fingerprint: ingest.MetadataFingerprint(m)}, metadata: m})
+		items = append(items, item{Fingerprint: ingest.MetadataFingerprint(m), metadata: m})
 		if room -= ingest.MetadataBytes(m); room <= 0 {
 			if err := flush(); err != nil {
 				return err

@@ -8,7 +8,6 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/ingest"
-	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/storagetest/golden"
 )
 
@@ -19,8 +18,8 @@ func allItems(b *ingest.Batch) []*item {
 	var items []*item
 	for i, run := range b.Runs {
 		items = append(items, &item{
-			RemoteRun: ingest.RemoteRun{Labels: b.Source.(*testBatch).sets[i]},
-			floats:    run.Floats, histograms: run.Histograms, exemplars: run.Exemplars,
+			Labels: b.Source.(*testBatch).sets[i],
+			floats: run.Floats, histograms: run.Histograms, exemplars: run.Exemplars,
 		})
 	}
 	for i := range b.Metadata {
@@ -36,7 +35,7 @@ func someResponse() stored {
 			Rejections: ingest.Rejections{{Reason: ingest.TooManySeries, Counts: ingest.Counts{Samples: 2}, Series: 1, First: `series {__name__="m"}`}},
 		},
 		refused: []uint32{3, 200},
-		gaps:    []placement.Gap{{Node: placement.NodeID{7}, Span: series.Span{Mint: -5, Maxt: math.MaxInt64}}},
+		gaps:    []placement.Gap{{Node: placement.NodeID{7}, Mint: -5, Maxt: math.MaxInt64}},
 	}
 }
 

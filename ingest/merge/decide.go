@@ -153,7 +153,7 @@ func (e *edit) correct(t int64, value *series.Sample) {
 	}
 	// With the step of the grid, a correction passes over the real pushes between repeats.
 	step := max(1, e.grids.intervalAt(t))
-	e.corrections = append(e.corrections, chunk.Correction{Span: series.Span{Mint: t, Maxt: t}, Step: step, Value: value})
+	e.corrections = append(e.corrections, chunk.Correction{Mint: t, Maxt: t, Step: step, Value: value})
 	e.extendable = e.grids == nil || step > 1
 }
 

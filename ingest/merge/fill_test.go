@@ -14,7 +14,7 @@ import (
 // holeAfter returns the hole of an outage that began at the minute 0.
 func holeAfter(minutes int64) Hole {
 	return Hole{
-		Span: series.Span{Mint: at(-1), Maxt: at(minutes + 1)}, Outage: series.Span{Mint: at(0), Maxt: at(minutes)},
+		Mint: at(-1), Maxt: at(minutes + 1), Outage: series.Span{Mint: at(0), Maxt: at(minutes)},
 		PushInterval: interval, Local: func(ls series.Labels) bool { return string(ls.Get("job")) == "barograph" },
 	}
 }
@@ -68,7 +68,7 @@ func TestFillCopiesDownsampledHistory(t *testing.T) {
 func TestFillOfTheLastEvaluationBeforeAnOutage(t *testing.T) {
 	const second = minute / 60
 	hole := Hole{
-		Span:   series.Span{Mint: at(2), Maxt: at(8)},
+		Mint: at(2), Maxt: at(8),
 		Outage: series.Span{Mint: at(3) + 5*second, Maxt: at(6)},
 		Local:  func(series.Labels) bool { return false },
 	}

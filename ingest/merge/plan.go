@@ -203,7 +203,7 @@ func (p *plan) finish(fp series.Fingerprint) {
 // a day at a time.
 func (p *plan) followTails(ctx context.Context, end int64) error {
 	for length := margin; len(p.tails) > 0 && p.followed < end; length = min(4*length, day) {
-		of := feed.TimeRange{Span: series.Span{Mint: p.followed + 1, Maxt: min(p.followed+length, end)}}
+		of := feed.TimeRange{Mint: p.followed + 1, Maxt: min(p.followed+length, end)}
 		p.followed = of.Maxt
 		for fp := range p.tails {
 			of.Partitions = of.Partitions.With(partitionOf(fp))

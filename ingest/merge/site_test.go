@@ -97,7 +97,7 @@ func newSite(t *testing.T, wins bool, ls series.Labels, h history) *site {
 	require.NoError(t, err)
 	s.profile = Profile{
 		PushInterval: interval, PairLabel: "cluster", Pairs: []string{"eu"},
-		RuleGroups: []RuleGroup{{Grid: Grid{Interval: interval, Phase: forkTime}, Since: 1, Records: []string{"recorded"}, Alerts: []string{"Down"}}},
+		RuleGroups: []RuleGroup{{Interval: interval, Phase: forkTime, Since: 1, Records: []string{"recorded"}, Alerts: []string{"Down"}}},
 	}
 
 	state := &State{}

@@ -91,7 +91,7 @@ func seriesOf(encoded []byte) []series.Fingerprint {
 
 // readMembers summarizes this site's samples of some series. Those without any are nil in the result.
 func (m *Merger) readMembers(ctx context.Context, h Hole, wanted []series.Fingerprint) (map[series.Fingerprint]*groupMember, error) {
-	of := feed.TimeRange{Span: series.Span{Mint: h.Mint - margin, Maxt: h.Maxt}}
+	of := feed.TimeRange{Mint: h.Mint - margin, Maxt: h.Maxt}
 	members := make(map[series.Fingerprint]*groupMember, len(wanted))
 	for _, fp := range wanted {
 		members[fp] = nil

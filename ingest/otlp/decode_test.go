@@ -23,7 +23,7 @@ import (
 )
 
 func newDecoder() *decoder {
-	return &decoder{buckets: 1000, mostLabels: 128, lookback: 5 * time.Minute, memory: memory{take: func(int64) error { return nil }, most: 64 << 20}}
+	return &decoder{buckets: 1000, mostLabels: 128, lookback: 5 * time.Minute, take: func(int64) error { return nil }, most: 64 << 20}
 }
 
 // labels returns the labels of all runs, which translates each of them.

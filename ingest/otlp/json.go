@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"strconv"
 	"strings"
@@ -48,14 +49,12 @@ type message map[string]member
 var request = func() *message {
 	anyValue := message{}
 	keyValue := message{"key": {num: 1}, "value": {2, object, &anyValue}}
-	for name, m := range (message{
+	maps.Copy(anyValue, (message{
 		"stringValue": {num: stringValue}, "boolValue": {boolValue, boolean, nil}, "intValue": {intValue, varint, nil},
 		"doubleValue": {doubleValue, double, nil}, "bytesValue": {bytesValue, base64Value, nil},
 		"arrayValue":  {arrayValue, object, &message{"values": {1, object, &anyValue}}},
 		"kvlistValue": {mapValue, object, &message{"values": {1, object, &keyValue}}},
-	}) {
-		anyValue[name] = m
-	}
+	}))
 	attributes := func(num protowire.Number) member { return member{num, object, &keyValue} }
 	exemplar := message{
 		"timeUnixNano": {2, fixed64, nil}, "asDouble": {3, double, nil}, "asInt": {6, sfixed64, nil},

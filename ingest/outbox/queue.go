@@ -136,7 +136,7 @@ func (q *queue) rollLocked() error {
 		}
 		sum -= oldest.bytes
 	}
-	q.mu.segments = append(q.mu.segments, segmentOf{number: number, extent: extent{span: nothing}})
+	q.mu.segments = append(q.mu.segments, segmentOf{number: number, span: nothing})
 	q.mu.open = newOpenSegment()
 	return nil
 }

@@ -122,10 +122,7 @@ func exposes(t *testing.T, url string) []string {
 			continue
 		}
 		if !strings.HasPrefix(line, "#") {
-			end := strings.LastIndex(line, "}")
-			if end < 0 {
-				end = 0
-			}
+			end := max(strings.LastIndex(line, "}"), 0)
 			fields := strings.Fields(line[end+1:])
 			line = line[:end+1] + " " + fields[0] + "\n"
 		}

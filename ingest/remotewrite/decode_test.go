@@ -25,7 +25,7 @@ import (
 func newDecoder() *decoder {
 	return &decoder{
 		hash: hashers{v1: ingest.NewHasher(), v2: ingest.NewHasher()}, seen: new(ingest.Seen), buckets: 1000,
-		memory: memory{take: func(int64) error { return nil }, most: 64 << 20},
+		take: func(int64) error { return nil }, most: 64 << 20,
 	}
 }
 

@@ -1,6 +1,7 @@
 package router
 
 import (
+	"maps"
 	"testing"
 	"time"
 
@@ -26,9 +27,7 @@ func TestLocalStoreForgets(t *testing.T) {
 			}
 			f.Starts = make([]int64, len(f.Times))
 			for _, one := range wantOf(g, p, f) {
-				for k, v := range one {
-					want[k] = v
-				}
+				maps.Copy(want, one)
 			}
 			rejected, err := g.write(t, f)
 			require.NoError(t, err)
@@ -37,9 +36,7 @@ func TestLocalStoreForgets(t *testing.T) {
 		}
 		got := g.own.has()
 		for i := 1; i < nodes; i++ {
-			for k, v := range g.has(id(i)) {
-				got[k] = v
-			}
+			maps.Copy(got, g.has(id(i)))
 		}
 		require.Equal(t, want, got)
 		require.Positive(t, testutil.ToFloat64(g.metrics.lost))

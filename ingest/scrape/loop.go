@@ -175,7 +175,7 @@ func (s *Scraper) read(ctx context.Context, v visit, reader *exposition.Reader) 
 			o.bytes, o.err = -1, s.memory.tooLarge(v.plan.target)
 		}
 	}()
-	answer := buffer{reservation: reservation{budget: &s.memory.received}}
+	answer := buffer{budget: &s.memory.received}
 	defer answer.free()
 	received, header, err := s.fetch(ctx, v, &answer)
 	if errors.Is(err, errOwn) { // Its samples are already stored.
@@ -190,7 +190,7 @@ func (s *Scraper) read(ctx context.Context, v visit, reader *exposition.Reader) 
 	case <-ctx.Done():
 		return o
 	}
-	text := buffer{reservation: reservation{budget: &s.memory.parsed}}
+	text := buffer{budget: &s.memory.parsed}
 	defer text.free()
 	body, err := s.unpack(ctx, v, header.Get("Content-Encoding"), received, &text)
 	if o.err = err; err != nil {

@@ -24,7 +24,7 @@ func TestReusedDecompressorsAndBuffers(t *testing.T) {
 			encoding := []string{"gzip", "zstd"}[r.IntN(2)]
 			received := reuse.Damage(r, ingesttest.Compress(t, encoding, ingesttest.Exposition(t, r, expfmt.TypeTextPlain)))
 
-			text := buffer{reservation: reservation{budget: &s.memory.parsed}}
+			text := buffer{budget: &s.memory.parsed}
 			defer text.free()
 			body, err := s.unpack(t.Context(), v, encoding, received, &text)
 			return []any{string(body), err}

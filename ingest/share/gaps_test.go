@@ -75,7 +75,7 @@ func (m *model) note(format string, args ...any) {
 
 // join adds a node, which knows the others before it is ready.
 func (m *model) join(weight uint32) {
-	n := &modelNode{Node: Node{ID: id(len(m.nodes) + 1), Weight: weight}}
+	n := &modelNode{ID: id(len(m.nodes) + 1), Weight: weight}
 	n.shares = New(n.ID)
 	for _, o := range m.nodes {
 		if o.ends.IsZero() {

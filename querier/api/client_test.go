@@ -39,8 +39,8 @@ func TestClient(t *testing.T) {
 		client, ctx := v1.NewAPI(c), t.Context()
 		calls := clientCalls(ctx, client)
 		methods := reflect.TypeFor[v1.API]()
-		for i := range methods.NumMethod() {
-			name := methods.Method(i).Name
+		for method := range methods.Methods() {
+			name := method.Name
 			t.Run(prefix+name, func(t *testing.T) {
 				call := calls[name]
 				require.NotNil(t, call, "add a call of %s to clientCalls", name)

@@ -52,7 +52,7 @@ func write(t *testing.T, now time.Time, mems []*queriertest.Mem, holds func(int,
 			if holds(n, ls) {
 				var samples []queriertest.Sample
 				for j := range int64(8) {
-					samples = append(samples, queriertest.Sample{Labels: ls, Sample: series.Sample{T: at - 15_000*j, V: float64(i) * float64(j)}})
+					samples = append(samples, queriertest.Sample{Labels: ls, T: at - 15_000*j, V: float64(i) * float64(j)})
 				}
 				require.NoError(t, m.Write(context.Background(), samples))
 				m.AddExemplars(frame.ExemplarSeries{Labels: ls, Exemplars: []frame.Exemplar{{T: at, V: 1, Labels: series.FromStrings("trace", fmt.Sprint(i))}}})

@@ -61,7 +61,7 @@ func TestResponsesHaveTheirCoverage(t *testing.T) {
 }
 
 func TestStreamReportsLaterQueriesInATrailer(t *testing.T) {
-	lost := coverage.Missing{Cause: coverage.Lost, Span: series.Span{Mint: 100_000, Maxt: 200_000}}
+	lost := coverage.Missing{Cause: coverage.Lost, Mint: 100_000, Maxt: 200_000}
 	metric := equal("__name__", "requests_total")
 
 	resp := serveLacking(t, lost).read(t, streamedRead(readQuery(0, 60_000, metric), readQuery(0, lost.Maxt, metric)))

@@ -28,7 +28,7 @@ func shop(t *testing.T, now time.Time, mems []*queriertest.Mem, holds func(int, 
 		var samples []queriertest.Sample
 		i := 0
 		for at := now.Add(-from); !at.After(now.Add(-to)); at = at.Add(time.Minute) {
-			samples = append(samples, queriertest.Sample{Labels: ls, Sample: series.Sample{T: at.UnixMilli(), V: value(i)}})
+			samples = append(samples, queriertest.Sample{Labels: ls, T: at.UnixMilli(), V: value(i)})
 			i++
 		}
 		for n, m := range mems {
@@ -186,7 +186,7 @@ func TestEmptyAtOneTime(t *testing.T) {
 	mem := &queriertest.Mem{}
 	for i := range 100 {
 		ls := series.FromStrings("__name__", "load", "instance", fmt.Sprint(i))
-		require.NoError(t, mem.Write(t.Context(), []queriertest.Sample{{Labels: ls, Sample: series.Sample{T: now.UnixMilli(), V: 1}}}))
+		require.NoError(t, mem.Write(t.Context(), []queriertest.Sample{{Labels: ls, T: now.UnixMilli(), V: 1}}))
 	}
 	e, err := querier.New(mem, querier.Options{MaxQueryBytes: 1 << 20, Plain: true})
 	require.NoError(t, err)

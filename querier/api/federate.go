@@ -15,7 +15,6 @@ import (
 	"github.com/prometheus/prometheus/promql"
 	promstorage "github.com/prometheus/prometheus/storage"
 	"github.com/prometheus/prometheus/tsdb/chunkenc"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/storage/panics"
@@ -227,7 +226,7 @@ func (f *federation) open(name string, typ dto.MetricType) error {
 	if err := f.flush(); err != nil {
 		return err
 	}
-	f.family = &dto.MetricFamily{Name: proto.String(name), Type: typ.Enum()}
+	f.family = &dto.MetricFamily{Name: new(name), Type: typ.Enum()}
 	return nil
 }
 
@@ -239,9 +238,9 @@ func (f *federation) flush() error {
 }
 
 func (f *federation) metric(s *promql.Sample) *dto.Metric {
-	m := &dto.Metric{TimestampMs: proto.Int64(s.T)}
+	m := &dto.Metric{TimestampMs: new(s.T)}
 	add := func(l labels.Label) {
-		m.Label = append(m.Label, &dto.LabelPair{Name: proto.String(l.Name), Value: proto.String(l.Value)})
+		m.Label = append(m.Label, &dto.LabelPair{Name: new(l.Name), Value: new(l.Value)})
 	}
 	s.Metric.Range(func(l labels.Label) {
 		if l.Name != model.MetricNameLabel {
@@ -255,7 +254,7 @@ func (f *federation) metric(s *promql.Sample) *dto.Metric {
 	}
 	switch {
 	case s.H == nil:
-		m.Untyped = &dto.Untyped{Value: proto.Float64(s.F)}
+		m.Untyped = &dto.Untyped{Value: new(s.F)}
 	case s.H.UsesCustomBuckets():
 		m.Histogram = classicHistogram(s.H)
 	default:

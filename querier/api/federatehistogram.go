@@ -3,7 +3,6 @@ package api
 import (
 	dto "github.com/prometheus/client_model/go"
 	"github.com/prometheus/prometheus/model/histogram"
-	"google.golang.org/protobuf/proto"
 )
 
 // nativeHistogram converts a histogram to protobuf.
@@ -14,11 +13,11 @@ func nativeHistogram(h *histogram.FloatHistogram) *dto.Histogram {
 		positive = []histogram.Span{{}}
 	}
 	return &dto.Histogram{
-		SampleCountFloat: proto.Float64(h.Count),
-		SampleSum:        proto.Float64(h.Sum),
-		Schema:           proto.Int32(h.Schema),
-		ZeroThreshold:    proto.Float64(h.ZeroThreshold),
-		ZeroCountFloat:   proto.Float64(h.ZeroCount),
+		SampleCountFloat: new(h.Count),
+		SampleSum:        new(h.Sum),
+		Schema:           new(h.Schema),
+		ZeroThreshold:    new(h.ZeroThreshold),
+		ZeroCountFloat:   new(h.ZeroCount),
 		PositiveSpan:     bucketSpans(positive),
 		PositiveCount:    h.PositiveBuckets,
 		NegativeSpan:     bucketSpans(h.NegativeSpans),
@@ -29,7 +28,7 @@ func nativeHistogram(h *histogram.FloatHistogram) *dto.Histogram {
 func bucketSpans(spans []histogram.Span) []*dto.BucketSpan {
 	var out []*dto.BucketSpan
 	for _, s := range spans {
-		out = append(out, &dto.BucketSpan{Offset: proto.Int32(s.Offset), Length: proto.Uint32(s.Length)})
+		out = append(out, &dto.BucketSpan{Offset: new(s.Offset), Length: new(s.Length)})
 	}
 	return out
 }
@@ -44,11 +43,11 @@ func classicHistogram(h *histogram.FloatHistogram) *dto.Histogram {
 			counts[b.Index] = b.Count
 		}
 	}
-	out := &dto.Histogram{SampleSum: proto.Float64(h.Sum)}
+	out := &dto.Histogram{SampleSum: new(h.Sum)}
 	sum := 0.0
 	for i, le := range h.CustomValues {
 		sum += counts[i]
-		out.Bucket = append(out.Bucket, &dto.Bucket{UpperBound: proto.Float64(le), CumulativeCountFloat: proto.Float64(sum)})
+		out.Bucket = append(out.Bucket, &dto.Bucket{UpperBound: new(le), CumulativeCountFloat: new(sum)})
 	}
 
 	// In the result of a rule, rounding may have left the count below the total of the buckets. The scraper derives the bucket
@@ -57,6 +56,6 @@ func classicHistogram(h *histogram.FloatHistogram) *dto.Histogram {
 	if total := sum + counts[len(h.CustomValues)]; total > count {
 		count = total
 	}
-	out.SampleCountFloat = proto.Float64(count)
+	out.SampleCountFloat = new(count)
 	return out
 }

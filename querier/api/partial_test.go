@@ -25,7 +25,7 @@ func TestPartialResponse(t *testing.T) {
 		ls := series.FromStrings("__name__", "up", "i", fmt.Sprint(i))
 		for n, m := range mems {
 			if c.Holds(n, ls) {
-				require.NoError(t, m.Write(context.Background(), []queriertest.Sample{{Labels: ls, Sample: series.Sample{T: 5000, V: 1}}}))
+				require.NoError(t, m.Write(context.Background(), []queriertest.Sample{{Labels: ls, T: 5000, V: 1}}))
 			}
 		}
 	}

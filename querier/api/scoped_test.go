@@ -84,7 +84,7 @@ func TestScopedStatus(t *testing.T) {
 		}
 		o.Expensive = func(_ context.Context, users []string) ([]querier.Expensive, error) {
 			all := []querier.Expensive{
-				{QueryKey: querier.QueryKey{User: "shop", Query: "mine", IP: "secret"}}, {QueryKey: querier.QueryKey{User: "bank", Query: "secret"}},
+				{User: "shop", Query: "mine", IP: "secret"}, {User: "bank", Query: "secret"},
 			}
 			if len(users) > 0 {
 				all = slices.DeleteFunc(all, func(x querier.Expensive) bool { return !slices.Contains(users, x.User) })

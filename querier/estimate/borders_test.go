@@ -16,7 +16,7 @@ func TestChunksNextToBorders(t *testing.T) {
 	}
 
 	// The only range begins in chunk 3 and ends in chunk 11.
-	f := Filler{Use: Use{Start: 1150, End: 1150, Step: 1, Range: 8 * width}}
+	f := Filler{Start: 1150, End: 1150, Step: 1, Range: 8 * width}
 	var decoded []int
 	for i := range chunks {
 		if f.isNextToBorder(chunks, i) {

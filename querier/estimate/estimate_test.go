@@ -146,8 +146,10 @@ func TestFill(t *testing.T) {
 	floats := counter(7*second, 600*second, 0, ten, func(int64) bool { return false })
 	for _, samples := range [][]series.Sample{floats, asHistograms(floats)} {
 		chunks := downsample(t, samples, fiveMinutes)
-		f := Filler{Take: func(int64) error { return nil }}
-		f.Use = Use{Need: Latest, Start: 100 * second, Step: 300 * second, End: 400 * second, Range: fiveMinutes}
+		f := Filler{
+			Take: func(int64) error { return nil },
+			Use:  Use{Need: Latest, Start: 100 * second, Step: 300 * second, End: 400 * second, Range: fiveMinutes},
+		}
 		got, width, err := f.Fill(chunks)
 		require.NoError(t, err)
 		require.EqualValues(t, fiveMinutes, width)
@@ -176,8 +178,10 @@ func TestFillBetweenHistogramsThatAreTooWideTogether(t *testing.T) {
 		}})
 	}
 
-	f := Filler{Take: func(int64) error { return nil }}
-	f.Use = Use{Need: Latest, Start: 100 * second, Step: 1, End: 100 * second, Range: fiveMinutes}
+	f := Filler{
+		Take: func(int64) error { return nil },
+		Use:  Use{Need: Latest, Start: 100 * second, Step: 1, End: 100 * second, Range: fiveMinutes},
+	}
 	got, _, err := f.Fill(downsample(t, samples, fiveMinutes))
 	require.NoError(t, err)
 
@@ -210,8 +214,10 @@ func TestFillBeforeStaleMarker(t *testing.T) {
 			}
 			require.NoError(t, raw.Append(c.last))
 
-			f := Filler{Take: func(int64) error { return nil }}
-			f.Use = Use{Need: Ends, Start: 900 * second, Step: 1, End: 900 * second, Range: 900 * second}
+			f := Filler{
+				Take: func(int64) error { return nil },
+				Use:  Use{Need: Ends, Start: 900 * second, Step: 1, End: 900 * second, Range: 900 * second},
+			}
 			got, width, err := f.Fill(raw.Close(downsample(t, samples[:downsampled], fiveMinutes)))
 			require.NoError(t, err)
 			require.Equal(t, c.wantWidth, width)
@@ -231,7 +237,7 @@ func TestFillOfRarelyScrapedHistograms(t *testing.T) {
 
 	for sinceSample, want := range map[int64]int64{fiveMinutes - 1: 0, fiveMinutes: hour, 11 * minuteMillis: hour} {
 		at := hour + second + sinceSample
-		f := Filler{Use: Use{Need: Latest, Start: at, Step: 1, End: at, Range: fiveMinutes}, Take: func(int64) error { return nil }}
+		f := Filler{Need: Latest, Start: at, Step: 1, End: at, Range: fiveMinutes, Take: func(int64) error { return nil }}
 		_, inexact, err := f.Fill(chunks)
 		require.NoError(t, err)
 		require.Equal(t, want, inexact, "%d ms after a sample", sinceSample)

@@ -83,12 +83,7 @@ func (f *labelFilter) lists(name []byte) bool {
 	if f.lengths>>(len(name)%64)&1 == 0 {
 		return false
 	}
-	for _, listed := range f.names {
-		if listed == string(name) {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(f.names, string(name))
 }
 
 // appendTo appends the labels that pass the filter to dst.

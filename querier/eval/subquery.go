@@ -23,7 +23,7 @@ func newSubquery(n *parser.SubqueryExpr, mode Mode) *subquery {
 	if n.Timestamp != nil || step <= 0 || !wholeMillis {
 		return nil
 	}
-	return &subquery{windowFunction: windowFunction{window: n.Range.Milliseconds(), shift: n.OriginalOffset.Milliseconds()}, step: step}
+	return &subquery{window: n.Range.Milliseconds(), shift: n.OriginalOffset.Milliseconds(), step: step}
 }
 
 func (p planner) planSubquery(n *parser.SubqueryExpr, f windowFunction) *Expr {

@@ -89,7 +89,7 @@ func TestBounds(t *testing.T) {
 	self := plan.Node{ID: placement.NodeID{1}, Name: "a\x1b\n"}
 	trace.Begin("up", self, statement(t, "up"), 0)
 	part := plan.Part{Node: self, Maxt: 5}
-	p := plan.Plan{Query: plan.Query{Maxt: 5}, Self: self, Parts: []plan.Part{part}}
+	p := plan.Plan{Maxt: 5, Self: self, Parts: []plan.Part{part}}
 	asks := 0
 	for range maxReads + 10 {
 		ctx, read := trace.Read(context.Background(), p, Series)

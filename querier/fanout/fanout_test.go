@@ -177,7 +177,7 @@ func newCluster(t testing.TB, nodes, factor int) *cluster {
 			store.AddExemplars(frame.ExemplarSeries{Labels: ls, Exemplars: []frame.Exemplar{{T: 5, V: 1}, {T: 7, V: 2}}})
 			for at := range int64(5) {
 				require.NoError(t, store.Write(context.Background(), []queriertest.Sample{
-					{Labels: ls, Sample: series.Sample{T: at * 1000, V: float64(i)}},
+					{Labels: ls, T: at * 1000, V: float64(i)},
 				}))
 			}
 		}
@@ -319,9 +319,9 @@ func TestReplicas(t *testing.T) {
 		for _, factor := range []int{1, 2, 3} {
 			c := newCluster(t, 3, factor)
 			c.requireWhole(t, c.plan())
-			c.requireWhole(t, c.plan(placement.Gap{Node: id(0), Span: series.Span{Mint: 1500, Maxt: 2500}}))
-			c.requireWhole(t, c.plan(placement.Gap{Node: id(0), Span: series.Span{Mint: 1500, Maxt: 2500}}, placement.Gap{Node: id(1), Span: series.Span{Mint: 500, Maxt: 2000}},
-				placement.Gap{Node: id(2), Span: series.Span{Mint: 1700, Maxt: 9000}}))
+			c.requireWhole(t, c.plan(placement.Gap{Node: id(0), Mint: 1500, Maxt: 2500}))
+			c.requireWhole(t, c.plan(placement.Gap{Node: id(0), Mint: 1500, Maxt: 2500}, placement.Gap{Node: id(1), Mint: 500, Maxt: 2000},
+				placement.Gap{Node: id(2), Mint: 1700, Maxt: 9000}))
 			c.requireClosed(t)
 			found, err := c.Metadata(context.Background(), plan.NewView(plan.Cluster{
 				Placement: c.placement, Self: id(0), Alive: func(placement.NodeID) bool { return true },
@@ -424,7 +424,7 @@ func TestSlowNode(t *testing.T) {
 			}
 			c.nodes[1].silence = time.Hour
 			begin := time.Now()
-			c.requireWhole(t, c.plan(placement.Gap{Node: id(0), Span: series.Span{Mint: 0, Maxt: 1}})) // This makes node a use other nodes.
+			c.requireWhole(t, c.plan(placement.Gap{Node: id(0), Mint: 0, Maxt: 1})) // This makes node a use other nodes.
 			require.Less(t, time.Since(begin), 5*time.Second)
 			synctest.Wait() // Cancelled requests still have to end.
 			c.requireClosed(t)
@@ -439,7 +439,7 @@ func TestHedgeLoses(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		for _, broken := range []error{nil, errors.New("broken")} {
 			c := newCluster(t, 2, 2)
-			gap := placement.Gap{Node: id(0), Span: series.Span{Mint: 0, Maxt: math.MaxInt64}}
+			gap := placement.Gap{Node: id(0), Mint: 0, Maxt: math.MaxInt64}
 			c.nodes[1].silence = 700 * time.Millisecond
 			c.nodes[0].silence, c.nodes[0].err = time.Hour, broken
 			if broken != nil {
@@ -457,7 +457,7 @@ func TestHedgeLoses(t *testing.T) {
 func TestHedgesAreBounded(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, 3)
-		gap := placement.Gap{Node: id(0), Span: series.Span{Mint: 0, Maxt: 2000}}
+		gap := placement.Gap{Node: id(0), Mint: 0, Maxt: 2000}
 		for _, n := range c.nodes {
 			n.silence = 10 * time.Second
 		}
@@ -477,7 +477,7 @@ func TestHedgesAreBounded(t *testing.T) {
 func TestHedgesThatWinAreFree(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, 3)
-		gap := placement.Gap{Node: id(0), Span: series.Span{Mint: 0, Maxt: 2000}}
+		gap := placement.Gap{Node: id(0), Mint: 0, Maxt: 2000}
 		const queries = 64
 		for range queries {
 			p, begin := c.plan(gap), time.Now()
@@ -500,7 +500,7 @@ func TestHedgesThatWinAreFree(t *testing.T) {
 func TestFinalErrors(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, 3)
-		gap := placement.Gap{Node: id(0), Span: series.Span{Mint: 0, Maxt: math.MaxInt64}}
+		gap := placement.Gap{Node: id(0), Mint: 0, Maxt: math.MaxInt64}
 		limit := &leaf.Failure{Kind: 2, Text: "too many bytes"}
 		c.nodes[1].err = limit
 		ctx := coverage.Begin(context.Background(), coverage.PartialQuery)

@@ -60,7 +60,7 @@ func (c *cluster) requireAllCounted(t testing.TB, p plan.Plan) {
 	require.Equal(t, numSeries, read)
 }
 
-var ancient = placement.Gap{Node: id(0), Span: series.Span{Mint: 0, Maxt: 1}} // This makes node a use other nodes.
+var ancient = placement.Gap{Node: id(0), Mint: 0, Maxt: 1} // This makes node a use other nodes.
 
 func TestPartials(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
@@ -121,7 +121,7 @@ func TestPartialInsteadOfAnother(t *testing.T) {
 func TestPartialsAreWhole(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, 3)
-		p := c.plan(placement.Gap{Node: id(0), Span: series.Span{Mint: 0, Maxt: 10}}, placement.Gap{Node: id(2), Span: series.Span{Mint: 20, Maxt: 30}})
+		p := c.plan(placement.Gap{Node: id(0), Mint: 0, Maxt: 10}, placement.Gap{Node: id(2), Mint: 20, Maxt: 30})
 		c.requireAllCounted(t, p)
 		c.nodes[1].err = errors.New("broken")
 		_, err := c.partials(context.Background(), t, p)
@@ -130,7 +130,7 @@ func TestPartialsAreWhole(t *testing.T) {
 
 		c = newCluster(t, 3, 3)
 		c.nodes[1].err = fanout.Final(eval.ErrFallback)
-		_, err = c.partials(context.Background(), t, c.plan(ancient, placement.Gap{Node: id(2), Span: series.Span{Mint: 0, Maxt: math.MaxInt64}}))
+		_, err = c.partials(context.Background(), t, c.plan(ancient, placement.Gap{Node: id(2), Mint: 0, Maxt: math.MaxInt64}))
 		require.ErrorIs(t, err, eval.ErrFallback)
 		require.Zero(t, c.nodes[0].asked.Load()+c.nodes[2].asked.Load())
 	})
@@ -141,7 +141,7 @@ func TestPartialOfSilentNode(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, 3)
 		c.nodes[1].silence = time.Hour
-		p := c.plan(placement.Gap{Node: id(0), Span: series.Span{Mint: 0, Maxt: math.MaxInt64}}, placement.Gap{Node: id(2), Span: series.Span{Mint: 0, Maxt: math.MaxInt64}})
+		p := c.plan(placement.Gap{Node: id(0), Mint: 0, Maxt: math.MaxInt64}, placement.Gap{Node: id(2), Mint: 0, Maxt: math.MaxInt64})
 		begin := time.Now()
 		_, err := c.partials(context.Background(), t, p)
 		require.ErrorIs(t, err, fanout.ErrDivided)

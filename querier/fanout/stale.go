@@ -7,7 +7,6 @@ import (
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/querier/leaf"
 	"github.com/barograph-db/barograph/querier/plan"
-	"github.com/barograph-db/barograph/storage/series"
 )
 
 // A node answers for shards of which it has a complete replica by the placement that it knows, and rejects other
@@ -51,7 +50,7 @@ func lackOf(err error, n plan.Node) *placement.Gap {
 	if !errors.As(err, &failure) || failure.Lacks == nil {
 		return nil
 	}
-	g := &placement.Gap{Node: n.ID, Span: series.Span{Mint: failure.Lacks.Mint, Maxt: failure.Lacks.Maxt}}
+	g := &placement.Gap{Node: n.ID, Mint: failure.Lacks.Mint, Maxt: failure.Lacks.Maxt}
 	switch {
 	case failure.Lacks.Forgot:
 		g.Kind = placement.LostAcknowledged

@@ -21,7 +21,7 @@ func TestLeaf(t *testing.T) {
 	var samples []queriertest.Sample
 	for i := range 300 {
 		samples = append(samples, queriertest.Sample{
-			Labels: series.FromStrings("__name__", "m", "i", fmt.Sprint(i)), Sample: series.Sample{T: 5, V: 1},
+			Labels: series.FromStrings("__name__", "m", "i", fmt.Sprint(i)), T: 5, V: 1,
 		})
 	}
 	require.NoError(t, store.Write(ctx, samples))

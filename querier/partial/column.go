@@ -410,7 +410,7 @@ func (c *Column) FinishTrimmed(interrupted func() error) ([]Result, Notes, bool)
 
 func (c *Column) one(values []float64) ([]Result, Notes, bool) {
 	histograms := c.finishHistograms()
-	return []Result{{Values: Values{From: c.span.From, Floats: values, Histograms: histograms}}}, c.notes, !c.refused
+	return []Result{{From: c.span.From, Floats: values, Histograms: histograms}}, c.notes, !c.refused
 }
 
 // HasHistograms reports whether the column has summed histograms.

@@ -125,7 +125,7 @@ func (d *decoder) set() *Set {
 	if v := d.Byte(); v != version {
 		d.Failf("version %d", v)
 	}
-	s := &Set{Aggregate: Aggregate{Op: Op(d.Byte()), Steps: d.upTo(MaxSteps)}}
+	s := &Set{Op: Op(d.Byte()), Steps: d.upTo(MaxSteps)}
 	if s.Op < Sum || s.Op > CountValues || s.Steps == 0 {
 		d.Failf("aggregation %d over %d steps", s.Op, s.Steps)
 	}

@@ -26,7 +26,7 @@ func crashed(p *placement.Placement, self, dead int, since func(peer int) int64)
 			}
 		}
 		if peer != dead && shared.Len() > 0 {
-			c.Gaps = append(c.Gaps, placement.Gap{Node: id(peer), Shards: shared, Span: series.Span{Mint: since(peer), Maxt: math.MaxInt64}})
+			c.Gaps = append(c.Gaps, placement.Gap{Node: id(peer), Shards: shared, Mint: since(peer), Maxt: math.MaxInt64})
 		}
 	}
 	return NewView(c)
@@ -124,7 +124,7 @@ func TestGapsAreAligned(t *testing.T) {
 func TestGapInSomeShards(t *testing.T) {
 	p := replicaSets(t, 24, 3, 12)
 	view := func(self int, list ...int) View {
-		gap := placement.Gap{Node: id(0), Shards: shards(12, list...), Span: series.Span{Mint: 10, Maxt: 20}}
+		gap := placement.Gap{Node: id(0), Shards: shards(12, list...), Mint: 10, Maxt: 20}
 		return NewView(Cluster{Placement: p, Self: id(self), Alive: without(), Gaps: []placement.Gap{gap}})
 	}
 	v := view(0, 5, 511)

@@ -82,7 +82,7 @@ func newMissing(shards *series.ShardSet, t timeRange, cause coverage.Cause, why 
 func CoverageOf(missing []Missing) coverage.Coverage {
 	entries := make([]coverage.Missing, len(missing))
 	for i, m := range missing {
-		entries[i] = coverage.Missing{Cause: m.Cause, Shards: m.Shards, Span: series.Span{Mint: m.Mint, Maxt: m.Maxt}, Reason: m.Why}
+		entries[i] = coverage.Missing{Cause: m.Cause, Shards: m.Shards, Mint: m.Mint, Maxt: m.Maxt, Reason: m.Why}
 	}
 	return coverage.Lacking(entries...)
 }

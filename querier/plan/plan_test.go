@@ -69,7 +69,7 @@ func TestGolden(t *testing.T) {
 	filling.Shards[1] = append(filling.Shards[1], placement.Replica{Node: id(2), Filling: true, For: id(1)})
 	short := region(t, 2, 2, 4)
 	short.Short = map[series.Shard]uint8{3: 1}
-	half := placement.Gap{Node: id(0), Span: series.Span{Mint: 30 * minute, Maxt: math.MaxInt64}}
+	half := placement.Gap{Node: id(0), Mint: 30 * minute, Maxt: math.MaxInt64}
 	var b strings.Builder
 	for _, tc := range []struct {
 		what string
@@ -89,36 +89,36 @@ func TestGolden(t *testing.T) {
 		{"b is dead", hour, three(2, without(1))},
 		{"b is dead, and has the only replica", hour, three(1, without(1))},
 		{"b and c are dead", hour, three(2, without(1, 2))},
-		{"a gap elsewhere in time", hour, three(3, without(), placement.Gap{Node: id(0), Span: series.Span{Mint: 61 * minute, Maxt: 70 * minute}})},
-		{"a has a gap", hour, three(3, without(), placement.Gap{Node: id(0), Span: series.Span{Mint: 10 * minute, Maxt: 20 * minute}})},
-		{"a has a gap in some shards", hour, three(2, without(), placement.Gap{Node: id(0), Shards: shards(4, 0, 3), Span: series.Span{Mint: 0, Maxt: 20 * minute}})},
+		{"a gap elsewhere in time", hour, three(3, without(), placement.Gap{Node: id(0), Mint: 61 * minute, Maxt: 70 * minute})},
+		{"a has a gap", hour, three(3, without(), placement.Gap{Node: id(0), Mint: 10 * minute, Maxt: 20 * minute})},
+		{"a has a gap in some shards", hour, three(2, without(), placement.Gap{Node: id(0), Shards: shards(4, 0, 3), Mint: 0, Maxt: 20 * minute})},
 		{"all have gaps, one after the other", hour, three(3, without(),
-			placement.Gap{Node: id(0), Span: series.Span{Mint: 10 * minute, Maxt: 20*minute - 1}}, placement.Gap{Node: id(1), Span: series.Span{Mint: 20 * minute, Maxt: 30 * minute}},
-			placement.Gap{Node: id(2), Span: series.Span{Mint: 50 * minute, Maxt: 90 * minute}})},
+			placement.Gap{Node: id(0), Mint: 10 * minute, Maxt: 20*minute - 1}, placement.Gap{Node: id(1), Mint: 20 * minute, Maxt: 30 * minute},
+			placement.Gap{Node: id(2), Mint: 50 * minute, Maxt: 90 * minute})},
 		{"all have gaps at once", hour, three(3, without(),
-			placement.Gap{Node: id(0), Span: series.Span{Mint: 10 * minute, Maxt: 20 * minute}}, placement.Gap{Node: id(1), Span: series.Span{Mint: 15 * minute, Maxt: 30 * minute}},
-			placement.Gap{Node: id(2), Span: series.Span{Mint: 0, Maxt: 17 * minute}})},
+			placement.Gap{Node: id(0), Mint: 10 * minute, Maxt: 20 * minute}, placement.Gap{Node: id(1), Mint: 15 * minute, Maxt: 30 * minute},
+			placement.Gap{Node: id(2), Mint: 0, Maxt: 17 * minute})},
 		{"two have gaps at once, the other is dead", hour, three(3, without(2),
-			placement.Gap{Node: id(0), Span: series.Span{Mint: 10 * minute, Maxt: 20 * minute}}, placement.Gap{Node: id(1), Span: series.Span{Mint: 15 * minute, Maxt: 30 * minute}})},
-		{"the only one has a gap", hour, three(1, without(), placement.Gap{Node: id(0), Span: series.Span{Mint: 10 * minute, Maxt: 20 * minute}})},
+			placement.Gap{Node: id(0), Mint: 10 * minute, Maxt: 20 * minute}, placement.Gap{Node: id(1), Mint: 15 * minute, Maxt: 30 * minute})},
+		{"the only one has a gap", hour, three(1, without(), placement.Gap{Node: id(0), Mint: 10 * minute, Maxt: 20 * minute})},
 		{"the last of two has a gap", hour, three(2, without(1), half)},
 		{"the last of two has a gap, and may lack what was acknowledged", hour, NewView(Cluster{Placement: short, Self: id(0), Alive: without(1), Gaps: []placement.Gap{half}})},
-		{"two have gaps, and either may have what the other lacks", hour, NewView(Cluster{Placement: short, Self: id(0), Alive: without(), Gaps: []placement.Gap{half, {Node: id(1), Span: series.Span{Maxt: math.MaxInt64}}}})},
-		{"the last one has a gap", hour, three(3, without(1, 2), placement.Gap{Node: id(0), Span: series.Span{Mint: 10 * minute, Maxt: 20 * minute}})},
-		{"the only one forgot something", hour, three(1, without(), placement.Gap{Node: id(0), Span: series.Span{Mint: 10 * minute, Maxt: 20 * minute}, Kind: placement.LostAcknowledged})},
-		{"one forgot something, others have it", hour, three(3, without(2), placement.Gap{Node: id(0), Span: series.Span{Mint: 10 * minute, Maxt: 20 * minute}, Kind: placement.LostAcknowledged})},
+		{"two have gaps, and either may have what the other lacks", hour, NewView(Cluster{Placement: short, Self: id(0), Alive: without(), Gaps: []placement.Gap{half, {Node: id(1), Maxt: math.MaxInt64}}})},
+		{"the last one has a gap", hour, three(3, without(1, 2), placement.Gap{Node: id(0), Mint: 10 * minute, Maxt: 20 * minute})},
+		{"the only one forgot something", hour, three(1, without(), placement.Gap{Node: id(0), Mint: 10 * minute, Maxt: 20 * minute, Kind: placement.LostAcknowledged})},
+		{"one forgot something, others have it", hour, three(3, without(2), placement.Gap{Node: id(0), Mint: 10 * minute, Maxt: 20 * minute, Kind: placement.LostAcknowledged})},
 		{"one forgot what another lacks, and the third is dead", hour, three(3, without(2),
-			placement.Gap{Node: id(0), Span: series.Span{Mint: 10 * minute, Maxt: 20 * minute}, Kind: placement.LostAcknowledged}, placement.Gap{Node: id(1), Span: series.Span{Mint: 15 * minute, Maxt: 30 * minute}})},
-		{"one has what was deleted", hour, three(3, without(), placement.Gap{Node: id(0), Span: series.Span{Mint: 10 * minute, Maxt: 20 * minute}, Kind: placement.HasDeleted})},
+			placement.Gap{Node: id(0), Mint: 10 * minute, Maxt: 20 * minute, Kind: placement.LostAcknowledged}, placement.Gap{Node: id(1), Mint: 15 * minute, Maxt: 30 * minute})},
+		{"one has what was deleted", hour, three(3, without(), placement.Gap{Node: id(0), Mint: 10 * minute, Maxt: 20 * minute, Kind: placement.HasDeleted})},
 		{"one has what was deleted, the others may lack something", hour, three(3, without(),
-			placement.Gap{Node: id(0), Span: series.Span{Mint: 10 * minute, Maxt: 20 * minute}, Kind: placement.HasDeleted}, placement.Gap{Node: id(1), Span: series.Span{Maxt: 90 * minute}}, placement.Gap{Node: id(2), Span: series.Span{Maxt: 90 * minute}})},
+			placement.Gap{Node: id(0), Mint: 10 * minute, Maxt: 20 * minute, Kind: placement.HasDeleted}, placement.Gap{Node: id(1), Maxt: 90 * minute}, placement.Gap{Node: id(2), Maxt: 90 * minute})},
 		{"one has what was deleted, and too few others are left", hour, three(3, without(2),
-			placement.Gap{Node: id(0), Span: series.Span{Mint: 10 * minute, Maxt: 20 * minute}, Kind: placement.HasDeleted}, placement.Gap{Node: id(1), Span: series.Span{Maxt: 90 * minute}})},
+			placement.Gap{Node: id(0), Mint: 10 * minute, Maxt: 20 * minute, Kind: placement.HasDeleted}, placement.Gap{Node: id(1), Maxt: 90 * minute})},
 		{"one has what was deleted, one may lack something, and one says nothing", hour, NewView(Cluster{
 			Placement: region(t, 3, 3, 4), Self: id(0), Alive: without(), Silent: func(n placement.NodeID) bool { return n == id(1) },
-			Gaps: []placement.Gap{{Node: id(0), Span: series.Span{Mint: 10 * minute, Maxt: 20 * minute}, Kind: placement.HasDeleted}, {Node: id(1), Span: series.Span{Maxt: 90 * minute}}, {Node: id(2), Span: series.Span{Maxt: 90 * minute}}},
+			Gaps: []placement.Gap{{Node: id(0), Mint: 10 * minute, Maxt: 20 * minute, Kind: placement.HasDeleted}, {Node: id(1), Maxt: 90 * minute}, {Node: id(2), Maxt: 90 * minute}},
 		})},
-		{"one of two has what was deleted", hour, three(2, without(), placement.Gap{Node: id(0), Span: series.Span{Mint: 10 * minute, Maxt: 20 * minute}, Kind: placement.HasDeleted})},
+		{"one of two has what was deleted", hour, three(2, without(), placement.Gap{Node: id(0), Mint: 10 * minute, Maxt: 20 * minute, Kind: placement.HasDeleted})},
 	} {
 		b.WriteString("# " + tc.what + "\n" + Make(tc.q, tc.v).String() + "\n")
 	}
@@ -156,7 +156,7 @@ func newWorld(t *testing.T, seed uint64) *world {
 			dead = append(dead, i)
 		}
 		for range w.r.IntN(3) * w.r.IntN(8) {
-			g := placement.Gap{Node: id(i), Span: series.Span{Mint: w.r.Int64N(1000)}}
+			g := placement.Gap{Node: id(i), Mint: w.r.Int64N(1000)}
 			g.Maxt = g.Mint + w.r.Int64N(300)
 			if w.r.IntN(2) == 0 {
 				g.Shards = shards(w.Placement.Bits, w.r.IntN(len(w.Placement.Shards)), 0)
@@ -293,7 +293,7 @@ func BenchmarkMake(b *testing.B) {
 		{"100 nodes", NewView(Cluster{Placement: region(b, 100, 3, 12), Self: id(0), Alive: without()})},
 		{"1000 nodes", NewView(Cluster{Placement: region(b, 1000, 3, 12), Self: id(0), Alive: without()})},
 		{"99 nodes and a crash", crashed(replicaSets(b, 99, 3, 12), 0, 4, func(int) int64 { return 3 })},
-		{"100 nodes and a gap", NewView(Cluster{Placement: region(b, 100, 3, 12), Self: id(0), Alive: without(), Gaps: []placement.Gap{{Node: id(3), Span: series.Span{Maxt: 9}}}})},
+		{"100 nodes and a gap", NewView(Cluster{Placement: region(b, 100, 3, 12), Self: id(0), Alive: without(), Gaps: []placement.Gap{{Node: id(3), Maxt: 9}}})},
 	} {
 		b.Run(c.name, func(b *testing.B) {
 			b.ReportAllocs()
@@ -312,7 +312,7 @@ func TestSplit(t *testing.T) {
 	whole, rest := Make(hour, v()).Split()
 	require.Len(t, whole.Parts, len(Make(hour, v()).Parts))
 	require.Empty(t, rest.Parts)
-	p := Make(hour, v(placement.Gap{Node: id(0), Span: series.Span{Mint: minute, Maxt: 2 * minute}}, placement.Gap{Node: id(1), Span: series.Span{Mint: 3 * minute, Maxt: 4 * minute}}))
+	p := Make(hour, v(placement.Gap{Node: id(0), Mint: minute, Maxt: 2 * minute}, placement.Gap{Node: id(1), Mint: 3 * minute, Maxt: 4 * minute}))
 	whole, rest = p.Split()
 	require.NotEmpty(t, whole.Parts)
 	require.NotEmpty(t, rest.Parts)

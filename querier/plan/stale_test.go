@@ -30,7 +30,7 @@ func TestDeletedIsReadLast(t *testing.T) {
 			maxt := mint + w.r.Int64N(500)
 			for i, done := range carried {
 				if done <= number {
-					w.Gaps = append(w.Gaps, placement.Gap{Node: id(i), Span: series.Span{Mint: mint, Maxt: maxt}, Kind: placement.HasDeleted})
+					w.Gaps = append(w.Gaps, placement.Gap{Node: id(i), Mint: mint, Maxt: maxt, Kind: placement.HasDeleted})
 				}
 			}
 		}

@@ -52,7 +52,7 @@ func TestUnconfirmedReplicasOnlyWarn(t *testing.T) {
 }
 
 func TestLacksKeepsUnconfirmedTimesApart(t *testing.T) {
-	recent := placement.Gap{Node: id(0), Span: series.Span{Mint: 900, Maxt: 1000}}
+	recent := placement.Gap{Node: id(0), Mint: 900, Maxt: 1000}
 	history := placement.Gap{Node: id(0), Span: series.Always(), Kind: placement.Unconfirmed}
 	view := NewView(Cluster{Placement: region(t, 3, 3, 1), Self: id(0), Alive: without(), Gaps: []placement.Gap{history, recent}})
 

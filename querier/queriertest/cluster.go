@@ -164,12 +164,12 @@ func (c *Cluster) Bury(node int) { c.dead[node] = true }
 
 // AddGap adds a gap of a node to the views of all nodes. No query may be running.
 func (c *Cluster) AddGap(node int, mint, maxt int64) {
-	c.gaps = append(c.gaps, placement.Gap{Node: nodeID(node), Span: series.Span{Mint: mint, Maxt: maxt}})
+	c.gaps = append(c.gaps, placement.Gap{Node: nodeID(node), Mint: mint, Maxt: maxt})
 }
 
 // AddPrivateGap adds a gap of a node to the view of only one node. No query may be running.
 func (c *Cluster) AddPrivateGap(viewer, node int, mint, maxt int64) {
-	c.private[viewer] = append(c.private[viewer], placement.Gap{Node: nodeID(node), Span: series.Span{Mint: mint, Maxt: maxt}})
+	c.private[viewer] = append(c.private[viewer], placement.Gap{Node: nodeID(node), Mint: mint, Maxt: maxt})
 }
 
 // Crash kills and buries a node. Each of its peers gets an open gap in the shards that they share, from the time that
@@ -185,14 +185,14 @@ func (c *Cluster) Crash(node int, since func(peer int) int64) {
 			}
 		}
 		if peer != node && shared.Len() > 0 {
-			c.gaps = append(c.gaps, placement.Gap{Node: nodeID(peer), Shards: shared, Span: series.Span{Mint: since(peer), Maxt: math.MaxInt64}})
+			c.gaps = append(c.gaps, placement.Gap{Node: nodeID(peer), Shards: shared, Mint: since(peer), Maxt: math.MaxInt64})
 		}
 	}
 }
 
 // AddLoss adds a time range in which a node has lost acknowledged samples. No query may be running.
 func (c *Cluster) AddLoss(node int, mint, maxt int64) {
-	c.gaps = append(c.gaps, placement.Gap{Node: nodeID(node), Span: series.Span{Mint: mint, Maxt: maxt}, Kind: placement.LostAcknowledged})
+	c.gaps = append(c.gaps, placement.Gap{Node: nodeID(node), Mint: mint, Maxt: maxt, Kind: placement.LostAcknowledged})
 }
 
 // Wait waits until no node is answering a query.

@@ -95,7 +95,7 @@ type appender struct {
 func (a *appender) Append(_ promstorage.SeriesRef, ls labels.Labels, st, t int64, v float64,
 	h *histogram.Histogram, fh *histogram.FloatHistogram, _ promstorage.AppendV2Options,
 ) (promstorage.SeriesRef, error) {
-	s := Sample{Labels: series.FromLabels(nil, ls), Sample: series.Sample{T: t, ST: st, V: v}}
+	s := Sample{Labels: series.FromLabels(nil, ls), T: t, ST: st, V: v}
 	switch {
 	case h != nil:
 		s.H = h.Copy()

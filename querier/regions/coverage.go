@@ -34,8 +34,8 @@ func (r *Regions) standbyCoverage() coverage.Coverage {
 
 	until := r.opts.Until()
 	return coverage.Lacking(coverage.Missing{
-		Cause:   coverage.RegionDown,
-		Span:    series.Span{Mint: until.UnixMilli() + 1, Maxt: math.MaxInt64},
+		Cause: coverage.RegionDown,
+		Mint:  until.UnixMilli() + 1, Maxt: math.MaxInt64,
 		Warning: fromStandby + until.UTC().Format(time.RFC3339),
 	})
 }

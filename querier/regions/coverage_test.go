@@ -8,7 +8,6 @@ import (
 
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/storage/coverage"
-	"github.com/barograph-db/barograph/storage/series"
 )
 
 // missing returns what a query over all regions lacks.
@@ -21,7 +20,7 @@ func (w *world) missing() []coverage.Missing {
 
 func TestCoverageCrossesRegions(t *testing.T) {
 	inWorld(t, querier.Options{}, func(w *world) {
-		hole := coverage.Missing{Cause: coverage.Copying, Span: series.Span{Mint: 0, Maxt: now().UnixMilli()}}
+		hole := coverage.Missing{Cause: coverage.Copying, Mint: 0, Maxt: now().UnixMilli()}
 		w.start("current", "d", querier.Options{Missing: func() []coverage.Missing { return []coverage.Missing{hole} }})
 
 		w.regions["a"].Set("region", []Region{{Name: "d", URLs: []string{"http://current:80"}, Client: w.client("a")}})

@@ -71,7 +71,7 @@ func newRegion(r Region, opts *Options, m *metrics) *region {
 	m.begin(g.title)
 	if len(r.Standbys) > 0 {
 		g.copy = &region{
-			Region: Region{Name: r.Name, URLs: r.Standbys, Client: r.Client, Timeout: r.Timeout}, opts: opts, metrics: m, news: make(chan struct{}, 1), title: r.Name + " (copy)",
+			Name: r.Name, URLs: r.Standbys, Client: r.Client, Timeout: r.Timeout, opts: opts, metrics: m, news: make(chan struct{}, 1), title: r.Name + " (copy)",
 		}
 		g.sibling, g.copy.sibling = g.copy, g
 		g.copy.failover.HedgeInterval = nextAfter

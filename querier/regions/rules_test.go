@@ -25,7 +25,7 @@ import (
 
 // write adds a series with one sample to a region.
 func (w *world) write(region string, v float64, pairs ...string) {
-	sample := queriertest.Sample{Labels: series.FromStrings(pairs...), Sample: series.Sample{T: now().UnixMilli(), V: v}}
+	sample := queriertest.Sample{Labels: series.FromStrings(pairs...), T: now().UnixMilli(), V: v}
 	require.NoError(w.t, w.stores[region].Write(w.t.Context(), []queriertest.Sample{sample}))
 }
 

@@ -22,7 +22,7 @@ func TestTagged(t *testing.T) {
 		series.FromStrings("__name__", "a", "job", "y", "exported_region", "old"), // The same as the one before, once it leaves.
 		series.FromStrings("__name__", "b", "exported_region", "older", "region", "old"),
 	} {
-		require.NoError(t, mem.Write(context.Background(), []queriertest.Sample{{Labels: ls, Sample: series.Sample{T: int64(i), V: 1}}}))
+		require.NoError(t, mem.Write(context.Background(), []queriertest.Sample{{Labels: ls, T: int64(i), V: 1}}))
 		mem.AddExemplars(frame.ExemplarSeries{Labels: ls, Exemplars: []frame.Exemplar{{T: int64(i)}}})
 	}
 	n, ctx := tagged{leaf.New(mem), Tag{"region", "sh"}, func(string) {}}, context.Background()

@@ -116,7 +116,7 @@ func (w *world) start(host, region string, opts querier.Options) {
 		for i := range 10 {
 			for _, name := range []string{"up", "load"} {
 				ls := series.FromStrings("__name__", name, "i", fmt.Sprint(i))
-				require.NoError(w.t, s.Write(context.Background(), []queriertest.Sample{{Labels: ls, Sample: series.Sample{T: now().UnixMilli(), V: 1}}}))
+				require.NoError(w.t, s.Write(context.Background(), []queriertest.Sample{{Labels: ls, T: now().UnixMilli(), V: 1}}))
 			}
 		}
 	}

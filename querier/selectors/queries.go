@@ -2,6 +2,7 @@ package selectors
 
 import (
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 
@@ -76,9 +77,7 @@ func savedValues(dashboard map[string]any) map[string]string {
 			values[name] = value
 		}
 	}
-	for name, value := range builtinValues {
-		values[name] = value
-	}
+	maps.Copy(values, builtinValues)
 	return values
 }
 

@@ -59,7 +59,7 @@ func (t *table) add(scope string, r selectors.Read, u use) {
 		if t.scopes == nil {
 			t.scopes = map[string]*uses{}
 		}
-		us = &uses{byRead: map[selectors.Read]*use{}, size: size{bytes: len(scope) + entryBytes}}
+		us = &uses{byRead: map[selectors.Read]*use{}, bytes: len(scope) + entryBytes}
 		t.scopes[strings.Clone(scope)] = us
 		t.size.add(us.size)
 	}

@@ -60,11 +60,12 @@ func command(function string) *parse.CommandNode {
 // action returns a node that prints as the call of a function. It is a text node because, since Go 1.27, printing an action
 // that the parser has not made panics.
 func action(function string, args ...int) parse.Node {
-	call := "{{" + function
+	var call strings.Builder
+	call.WriteString("{{" + function)
 	for _, n := range args {
-		call += " " + strconv.Itoa(n)
+		call.WriteString(" " + strconv.Itoa(n))
 	}
-	return &parse.TextNode{NodeType: parse.NodeText, Text: []byte(call + "}}")}
+	return &parse.TextNode{NodeType: parse.NodeText, Text: []byte(call.String() + "}}")}
 }
 
 // rewriter guards the nodes of one template, and measures them.

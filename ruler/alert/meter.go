@@ -168,8 +168,8 @@ func (e *extent) add(v reflect.Value, depth, limit int) {
 	case reflect.Pointer, reflect.Interface:
 		e.add(v.Elem(), depth+1, limit)
 	case reflect.Struct:
-		for i := range v.NumField() {
-			e.add(v.Field(i), depth+1, limit)
+		for _, field := range v.Fields() {
+			e.add(field, depth+1, limit)
 		}
 	case reflect.Slice, reflect.Array:
 		for i := 0; i < v.Len() && e.bytes <= limit; i++ {

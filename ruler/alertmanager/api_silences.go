@@ -69,10 +69,11 @@ func (r *request) owns(s *state.Silence) bool {
 }
 
 func (r *request) showSilence(s *state.Silence, now int64) *shownSilence {
-	shown := &shownSilence{UpdatedAt: timestamp(s.UpdatedAt), Owner: s.Owner, Alert: alertID(s.Alert), Foreign: !r.owns(s), postedSilence: postedSilence{
+	shown := &shownSilence{
+		UpdatedAt: timestamp(s.UpdatedAt), Owner: s.Owner, Alert: alertID(s.Alert), Foreign: !r.owns(s),
 		ID: s.ID, Matchers: []shownMatcher{}, StartsAt: timestamp(s.StartsAt), EndsAt: timestamp(s.EndsAt), CreatedBy: s.CreatedBy,
 		Comment: s.Comment, Annotations: s.Annotations,
-	}}
+	}
 	if shown.Annotations == nil {
 		shown.Annotations = model.LabelSet{}
 	}

@@ -62,7 +62,7 @@ func (a *Alertmanager) newDispatcher(term uint64) *dispatcher {
 	s := a.setup.Load()
 	first := a.setupOfLog(s)
 	return &dispatcher{
-		standing: standing{loaded: s, wanted: s}, inherits: first != s,
+		loaded: s, wanted: s, inherits: first != s,
 		board: newBoard(first, &a.patterns), rules: &ownAlerts{setup: first, alerting: a.cluster.Alerting},
 		Alertmanager: a, journal: newJournal(), term: term, stepTimeout: minStepTimeout,
 		lanes: map[state.Hash]*lane{}, outlets: map[address]*outlet{}, finished: make(chan *attempt),

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -325,9 +326,7 @@ func (r *rig) post(user string, more map[string]any, alerts ...string) {
 	var all []map[string]any
 	for _, text := range alerts {
 		one := map[string]any{"labels": labelsOf(text)}
-		for key, value := range more {
-			one[key] = value
-		}
+		maps.Copy(one, more)
 		all = append(all, one)
 	}
 	r.must(user, http.MethodPost, "alerts", jsonOf(all))

@@ -71,7 +71,7 @@ type timeline struct {
 
 // newTimeline returns a timeline that begins with some active alerts.
 func newTimeline(start int64, active []*alert.Alert) *timeline {
-	t := &timeline{report: report{Start: seconds(start), Alerts: []*history{}, Failures: []failure{}}, byLabels: map[string]*history{}}
+	t := &timeline{Start: seconds(start), Alerts: []*history{}, Failures: []failure{}, byLabels: map[string]*history{}}
 	for _, a := range active {
 		t.open(start, a).Earlier = true
 	}

@@ -2,7 +2,6 @@ package ledger
 
 import (
 	"github.com/barograph-db/barograph/storage/coverage"
-	"github.com/barograph-db/barograph/storage/series"
 )
 
 // Lack summarizes the coverage of a rule's evaluation in at most shortText bytes. It is zero if nothing was missing.
@@ -38,7 +37,7 @@ func LackOf(c coverage.Coverage) Lack {
 func (l Lack) Coverage() (c coverage.Coverage) {
 	for i, cause := range coverage.Causes() {
 		if l.Causes&(1<<i) != 0 {
-			c.Missing = append(c.Missing, coverage.Missing{Cause: cause, Span: series.Span{Mint: l.Mint, Maxt: l.Maxt}})
+			c.Missing = append(c.Missing, coverage.Missing{Cause: cause, Mint: l.Mint, Maxt: l.Maxt})
 		}
 	}
 	return c

@@ -7,12 +7,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/storage/coverage"
-	"github.com/barograph-db/barograph/storage/series"
 )
 
 func TestCausesKeepTheirBits(t *testing.T) {
 	for bit, cause := range []coverage.Cause{"unreachable", "isolated", "lost", "dropped", "on_down_node", "copying", "region_down", "clock_disputed"} {
-		covered := coverage.Lacking(coverage.Missing{Cause: cause, Span: series.Span{Mint: 10, Maxt: 20}})
+		covered := coverage.Lacking(coverage.Missing{Cause: cause, Mint: 10, Maxt: 20})
 		require.Equal(t, Lack{Causes: 1 << bit, Mint: 10, Maxt: 20}, LackOf(covered))
 		require.Equal(t, covered, LackOf(covered).Coverage())
 	}

@@ -54,7 +54,7 @@ func TestOwnersAreSeparate(t *testing.T) {
 	}})
 	require.Empty(t, view(s).Group(owned("b", "g")).Alerts, "alerts do not pass to another owner")
 
-	remove := ledger.Command{Set: &ledger.Set{Source: ledger.Source{Owner: "a", Namespace: "team"}}}
+	remove := ledger.Command{Set: &ledger.Set{Owner: "a", Namespace: "team"}}
 	must(t, s, remove)
 	require.Equal(t, []string{"team;g", "b/team;g"}, names(s))
 	_, err := apply(t, s, remove)

@@ -66,9 +66,9 @@ func TestRemovedGroups(t *testing.T) {
 	require.Len(t, view(s).Removed, 2)
 	for size := 8 << 20; size > 100; size /= 2 {
 		for i, err := 0, error(nil); err == nil; i++ {
-			_, err = apply(t, s, ledger.Command{Set: &ledger.Set{Source: ledger.Source{
+			_, err = apply(t, s, ledger.Command{Set: &ledger.Set{
 				Namespace: "fill", Name: strings.Repeat("n", i+1) + strings.Repeat("m", size%97), YAML: strings.Repeat("x", size),
-			}}})
+			}})
 		}
 	}
 	require.Empty(t, view(s).Removed)

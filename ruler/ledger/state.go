@@ -354,9 +354,7 @@ func (s *State) Restore(data []byte) error {
 			fresh.removed = append(fresh.removed, &RemovedGroup{Group: g, Marked: r.Marked})
 		}
 	}
-	for node, digest := range in.Digests {
-		fresh.digests[node] = digest
-	}
+	maps.Copy(fresh.digests, in.Digests)
 	for _, r := range in.Groups {
 		if (r.Owner != "" || r.Mode.IsGlobal()) && in.Version < OwnersVersion {
 			return fmt.Errorf("snapshot has version %d, but needs version %d", in.Version, OwnersVersion)

@@ -79,16 +79,16 @@ func TestGroupsComeAndGo(t *testing.T) {
 	require.ErrorContains(t, err, "exists in the rule API")
 	_, err = apply(t, s, ledger.Command{Files: &ledger.Files{Node: "n2", Digest: "d2", Groups: []ledger.Source{source("f", "a"), source("f", "a")}}})
 	require.ErrorContains(t, err, "twice")
-	_, err = apply(t, s, ledger.Command{Set: &ledger.Set{Source: ledger.Source{Namespace: "team", Name: "c"}}})
+	_, err = apply(t, s, ledger.Command{Set: &ledger.Set{Namespace: "team", Name: "c"}})
 	require.EqualError(t, err, ledger.ErrNotFound.Error())
 	require.Equal(t, []string{"f;a", "f;b", "team;a", "team;b"}, names(s))
 
 	edit := view(s).Groups[0].Edit
 	must(t, s, ledger.Command{Files: &ledger.Files{Node: "n2", Digest: "d2", Groups: []ledger.Source{source("f", "a")}}})
 	require.Equal(t, edit, view(s).Groups[0].Edit, "the text is the same")
-	must(t, s, ledger.Command{Set: &ledger.Set{Source: ledger.Source{Namespace: "team", Name: "a"}}})
+	must(t, s, ledger.Command{Set: &ledger.Set{Namespace: "team", Name: "a"}})
 	require.Equal(t, []string{"f;a", "team;b"}, names(s))
-	must(t, s, ledger.Command{Set: &ledger.Set{Source: ledger.Source{Namespace: "team"}}})
+	must(t, s, ledger.Command{Set: &ledger.Set{Namespace: "team"}})
 	require.Equal(t, []string{"f;a"}, names(s))
 }
 
@@ -196,9 +196,9 @@ func TestThereIsRoomForReports(t *testing.T) {
 	must(t, s, ledger.Command{Set: &ledger.Set{Source: text}})
 	for size := 8 << 20; size > 0; size /= 2 {
 		for i, err := 0, error(nil); err == nil; i++ {
-			_, err = apply(t, s, ledger.Command{Set: &ledger.Set{Source: ledger.Source{
+			_, err = apply(t, s, ledger.Command{Set: &ledger.Set{
 				Namespace: "fill", Name: strconv.Itoa(size) + "-" + strconv.Itoa(i), YAML: strings.Repeat("x", size),
-			}}})
+			}})
 		}
 	}
 	e := ledger.Evaluated{Namespace: k.Namespace, Name: k.Name, Edit: 1, At: 1000}

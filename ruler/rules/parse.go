@@ -153,7 +153,7 @@ func build(namespace string, raw rulefmt.RuleGroup, o Options) (*Group, error) {
 // outline returns the group without parsed expressions.
 func outline(namespace string, raw rulefmt.RuleGroup, o Options) *Group {
 	g := &Group{
-		Key: Key{Namespace: namespace, Name: raw.Name}, Interval: time.Duration(raw.Interval),
+		Namespace: namespace, Name: raw.Name, Interval: time.Duration(raw.Interval),
 		QueryOffset: o.QueryOffset, Limit: raw.Limit, Rules: make([]Rule, len(raw.Rules)),
 	}
 	if g.Interval == 0 {

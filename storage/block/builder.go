@@ -92,10 +92,11 @@ func NewBuilder(fs vfs.FS, dir string, db *pebble.DB, meta Meta) *Builder {
 		},
 		index:       newCollector(),
 		appendLimit: appendBytes, collectorLimit: maxCollectorBytes,
-		header: &header{starts: []uint32{0}, Meta: Meta{
-			Part: p, ShardBits: meta.ShardBits, BandBits: meta.BandBits, MinT: math.MaxInt64, MaxT: math.MinInt64,
+		header: &header{
+			starts: []uint32{0},
+			Part:   p, ShardBits: meta.ShardBits, BandBits: meta.BandBits, MinT: math.MaxInt64, MaxT: math.MinInt64,
 			FlushedBefore: meta.FlushedBefore, FlushedSegment: meta.FlushedSegment, Replaces: meta.Replaces,
-		}},
+		},
 	}
 }
 

@@ -20,10 +20,8 @@ import (
 
 func testHeader() *header {
 	return &header{
-		Meta: Meta{
-			Part: keys.Part{Tier: keys.H1, Start: -60_000, Seq: math.MaxUint32}, ShardBits: 8, MinT: -5, MaxT: 77, Series: 9,
-			Samples: 1 << 40, ChunkBytes: 3, FlushedBefore: math.MaxInt64, FlushedSegment: math.MaxUint64,
-		},
+		Part: keys.Part{Tier: keys.H1, Start: -60_000, Seq: math.MaxUint32}, ShardBits: 8, MinT: -5, MaxT: 77, Series: 9,
+		Samples: 1 << 40, ChunkBytes: 3, FlushedBefore: math.MaxInt64, FlushedSegment: math.MaxUint64,
 		symbols: 1000, labels: 1 << 33, times: 77,
 		shards: []series.Shard{0, 7, 255}, starts: []uint32{0, 1, 5, 9},
 	}
@@ -267,7 +265,7 @@ func FuzzHeader(f *testing.F) {
 	f.Add(testHeader().encode(nil))
 	f.Add(replacingHeader().encode(nil))
 	f.Add((&header{starts: []uint32{0}}).encode(nil))
-	f.Add((&header{Meta: Meta{ShardBits: 8, BandBits: 3}, shards: []series.Shard{9}, starts: []uint32{0, 1}}).encode(nil))
+	f.Add((&header{ShardBits: 8, BandBits: 3, shards: []series.Shard{9}, starts: []uint32{0, 1}}).encode(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if len(b) >= 5 { // Make the fields behind the checksum reachable.
 			b = bytes.Clone(b)

@@ -278,7 +278,7 @@ func TestLargePart(t *testing.T) {
 
 // TestEqualFingerprints: series that share a fingerprint are ordered by labels.
 func TestEqualFingerprints(t *testing.T) {
-	s := selection{header: &header{Meta: Meta{ShardBits: 8}}}
+	s := selection{header: &header{ShardBits: 8}}
 	for i, v := range []string{"c", "a", "d", "b"} {
 		s.picks = append(s.picks, pick{ordinal: uint32(i)})
 		s.result = append(s.result, chunk.Series{Fingerprint: 42, Labels: series.FromStrings("v", v)})

@@ -156,7 +156,7 @@ func (l *timeline) appendTo(b []byte) []byte {
 }
 
 func (l *timeline) decode(d *fields.Reader) {
-	l.rest = bucket{Span: series.Span{Mint: d.Varint(), Maxt: d.Varint()}, count: d.Uvarint()}
+	l.rest = bucket{Mint: d.Varint(), Maxt: d.Varint(), count: d.Uvarint()}
 
 	for i := range l.rings {
 		var count uint64

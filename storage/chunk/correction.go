@@ -200,8 +200,10 @@ func DecodeCorrections(b []byte) (Corrections, error) {
 	var cs Corrections
 	var previous Correction
 	for len(r.Rest) > 0 {
-		c := Correction{Fingerprint: series.Fingerprint(r.Uvarint())}
-		c.Mint = previous.Mint + r.Varint()
+		c := Correction{
+			Fingerprint: series.Fingerprint(r.Uvarint()),
+			Mint:        previous.Mint + r.Varint(),
+		}
 		c.Maxt = c.Mint + int64(r.UpTo(math.MaxInt64))
 		c.Step = int64(r.UpTo(math.MaxInt64))
 		c.Value = readCorrectedValue(&r)

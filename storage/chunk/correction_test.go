@@ -15,8 +15,8 @@ const encodedCorrections = "\x01" + "\x07\x14\x0a\x05\x00" + "\x08\x01\x00\x01\x
 
 func TestCorrectionsFormat(t *testing.T) {
 	want := chunk.Corrections{
-		{Fingerprint: 7, Span: series.Span{Mint: 10, Maxt: 20}, Step: 5},
-		{Fingerprint: 8, Span: series.Span{Mint: 9, Maxt: 9}, Step: 1, Value: &series.Sample{V: 2}},
+		{Fingerprint: 7, Mint: 10, Maxt: 20, Step: 5},
+		{Fingerprint: 8, Mint: 9, Maxt: 9, Step: 1, Value: &series.Sample{V: 2}},
 	}
 	got, err := chunk.DecodeCorrections([]byte(encodedCorrections))
 	require.NoError(t, err)

@@ -17,7 +17,7 @@ func Paged(shards *series.ShardSet, fetch func(left *series.ShardSet) (Page, err
 	if err != nil {
 		return nil, err
 	}
-	return &pagedSet{sliceSet: sliceSet{all: first.Series}, shards: shards, fetch: fetch, end: first.End}, nil
+	return &pagedSet{all: first.Series, shards: shards, fetch: fetch, end: first.End}, nil
 }
 
 type pagedSet struct {

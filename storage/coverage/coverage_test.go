@@ -25,7 +25,7 @@ func shardSet(bits uint8, shards ...series.Shard) *series.ShardSet {
 }
 
 func lostBetween(mint, maxt int64) Missing {
-	return Missing{Cause: Lost, Shards: shardSet(4, 0, 1, 7), Span: series.Span{Mint: mint, Maxt: maxt}, Reason: "node b is gone"}
+	return Missing{Cause: Lost, Shards: shardSet(4, 0, 1, 7), Mint: mint, Maxt: maxt, Reason: "node b is gone"}
 }
 
 func TestMergeJoinsAdjacentTimes(t *testing.T) {
@@ -45,7 +45,7 @@ func TestMergeIsBoundedAndForgetsNothing(t *testing.T) {
 		m := Missing{
 			Cause:  causes[rng.IntN(len(causes))],
 			Shards: shardSet(2, series.Shard(rng.IntN(4))),
-			Span:   series.Span{Mint: mint, Maxt: mint + rng.Int64N(100)},
+			Mint:   mint, Maxt: mint + rng.Int64N(100),
 		}
 		all = append(all, m)
 		merged = merged.Merge(Lacking(m))
@@ -124,7 +124,7 @@ func TestHeaderIsBounded(t *testing.T) {
 		for i := range 100 {
 			c = c.Merge(Lacking(Missing{
 				Cause: causes[i%len(causes)], Shards: shards, Reason: strings.Repeat("long ", i),
-				Span: series.Span{Mint: math.MinInt64 + 1, Maxt: math.MaxInt64 - 1},
+				Mint: math.MinInt64 + 1, Maxt: math.MaxInt64 - 1,
 			}))
 		}
 		require.Less(t, len(c.Summary()), 2048)

@@ -1,6 +1,8 @@
 package head
 
 import (
+	"slices"
+
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/barograph-db/barograph/storage/index"
@@ -82,8 +84,8 @@ func (h *Head) removeLocked(idle []series.Ref) int {
 func (h *Head) freeIndexesLocked() {
 	h.creation.free = h.creation.free[:0]
 	pages := *h.pages.Load()
-	for number := len(pages) - 1; number >= 0; number-- {
-		p := pages[number]
+	for number, p := range slices.Backward(pages) {
+
 		if p == nil {
 			continue
 		}

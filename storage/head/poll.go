@@ -92,7 +92,7 @@ func (p *Poller) page(g *gather, number uint32, at *page, chunks []chunk.Chunk, 
 		if !g.sel.Shards.Has(fp) || cell.gen == 0 { // In this order, a poll of a few shards does not load the other cells.
 			continue
 		}
-		s := polled{ref: series.MakeRef(number*pageSeries+j, cell.gen), Series: chunk.Series{Fingerprint: fp}, from: len(p.times), to: len(p.times)}
+		s := polled{ref: series.MakeRef(number*pageSeries+j, cell.gen), Fingerprint: fp, from: len(p.times), to: len(p.times)}
 		if onlyOpen && at.side(j) == nil && !at.lateChunk(j).overlaps(mint, maxt) {
 			if cell.open.Len() == 0 || cell.open.LastT() < mint || cell.open.MinT() > maxt {
 				continue

@@ -3,6 +3,7 @@ package head_test
 import (
 	"context"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -346,9 +347,7 @@ func TestConcurrent(t *testing.T) {
 	background.Wait()
 	all := model{}
 	for _, m := range want {
-		for ls, times := range m {
-			all[ls] = times
-		}
+		maps.Copy(all, m)
 	}
 	for ls, times := range contents(t, h) {
 		for _, s := range times {

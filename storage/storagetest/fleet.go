@@ -75,7 +75,7 @@ func (f *Fleet) Scrape(dst []Point, t int64) []Point {
 			at += h.r.Int64N(2*f.jitter+1) - f.jitter
 		}
 		for i := h.from; i < h.to; i++ {
-			p := Point{Series: i, Sample: series.Sample{T: at}}
+			p := Point{Series: i, T: at}
 			f.series[i].next(&p.Sample)
 			dst = append(dst, p)
 		}

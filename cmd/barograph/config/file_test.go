@@ -228,8 +228,8 @@ func TestEveryLimitHasAKey(t *testing.T) {
 		{reflect.New(reflect.TypeFor[Limits]()).Elem(), reflect.Value{}},
 		{reflect.New(reflect.TypeFor[Query]()).Elem(), reflect.Value{}},
 	} {
-		for i := range c.file.NumField() {
-			switch f := c.file.Field(i); {
+		for _, field := range c.file.Fields() {
+			switch f := field; {
 			case f.CanInt():
 				f.SetInt(7)
 			case f.Type() == reflect.TypeFor[OptionalBytes]():

@@ -164,7 +164,7 @@ func (f *fakeServer) spans() (spans []series.Span) {
 	for _, all := range f.bundles {
 		var extents []extent
 		for _, s := range all {
-			extents = append(extents, extent{Span: series.Span{Mint: s.Chunks[0].MinT, Maxt: s.Chunks[len(s.Chunks)-1].MaxT}})
+			extents = append(extents, extent{Mint: s.Chunks[0].MinT, Maxt: s.Chunks[len(s.Chunks)-1].MaxT})
 		}
 		spans = append(spans, total(extents).Span)
 	}

@@ -36,7 +36,7 @@ func within(all []extent, span series.Span) (kept []extent) {
 
 // total returns the time range and the samples of all extents together.
 func total(all []extent) extent {
-	sum := extent{Span: series.Span{Mint: math.MaxInt64, Maxt: math.MinInt64}}
+	sum := extent{Mint: math.MaxInt64, Maxt: math.MinInt64}
 	for _, e := range all {
 		sum.Mint, sum.Maxt, sum.samples = min(sum.Mint, e.Mint), max(sum.Maxt, e.Maxt), sum.samples+e.samples
 	}

@@ -99,10 +99,10 @@ func (s *store) readLosses(dir nodelosses.Directory) {
 func (s *store) extents() (all []extent) {
 	stats := s.db.Stats(0)
 	if h := stats.Head; h.MinTime <= h.MaxTime {
-		all = append(all, extent{Span: series.Span{Mint: h.MinTime, Maxt: h.MaxTime}, samples: h.Samples})
+		all = append(all, extent{Mint: h.MinTime, Maxt: h.MaxTime, samples: h.Samples})
 	}
 	for _, p := range stats.Parts {
-		all = append(all, extent{Span: series.Span{Mint: p.MinT, Maxt: p.MaxT}, samples: p.Samples, downsampled: !strings.HasPrefix(p.Name, "raw/")})
+		all = append(all, extent{Mint: p.MinT, Maxt: p.MaxT, samples: p.Samples, downsampled: !strings.HasPrefix(p.Name, "raw/")})
 	}
 	return all
 }

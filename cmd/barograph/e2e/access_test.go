@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -143,8 +144,8 @@ func TestSecurityManual(t *testing.T) {
 	text, err := os.ReadFile("../../../docs/security.md")
 	require.NoError(t, err)
 	examples := regexp.MustCompile("(?s)```yaml\n(barograph:.*?)```").FindAllSubmatch(text, -1)
-	for i := len(examples) - 1; i >= 0; i-- { // The first one remains.
-		require.NoError(t, os.WriteFile(config, examples[i][1], 0o600))
+	for _, example := range slices.Backward(examples) { // The first one remains.
+		require.NoError(t, os.WriteFile(config, example[1], 0o600))
 		check := exec.Command(binary, "check", "config", config)
 		out, err := check.CombinedOutput()
 		require.NoError(t, err, string(out))

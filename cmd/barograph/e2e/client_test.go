@@ -102,8 +102,8 @@ func TestPrometheusClient(t *testing.T) {
 		"FormatQuery": func(*testing.T) error { _, err := a.FormatQuery(ctx, `sum( up )`); return err },
 	}
 	methods := reflect.TypeFor[promv1.API]()
-	for i := range methods.NumMethod() {
-		name := methods.Method(i).Name
+	for method := range methods.Methods() {
+		name := method.Name
 		t.Run(name, func(t *testing.T) {
 			call, ok := calls[name]
 			require.True(t, ok, "the client has a method without a test")

@@ -25,7 +25,6 @@ import (
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 	"github.com/stretchr/testify/require"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/barograph-db/barograph/cluster/loopback"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
@@ -33,7 +32,7 @@ import (
 
 // family returns a metric family like that of a program, valid or not.
 func family(name string, kind dto.MetricType, metrics ...*dto.Metric) *dto.MetricFamily {
-	return &dto.MetricFamily{Name: &name, Help: proto.String("Of " + name + "."), Type: &kind, Metric: metrics}
+	return &dto.MetricFamily{Name: &name, Help: new("Of " + name + "."), Type: &kind, Metric: metrics}
 }
 
 func gauge(v float64, labels ...string) *dto.Metric {
@@ -110,7 +109,7 @@ var pushes = []struct {
 	}},
 	{"push timestamps", func(url string) error {
 		m := gauge(1)
-		m.TimestampMs = proto.Int64(time.Now().UnixMilli())
+		m.TimestampMs = new(time.Now().UnixMilli())
 		return push.New(url, "batch").Gatherer(gathered(family("timed", dto.MetricType_GAUGE, m))).Add()
 	}},
 	{"push a series twice", func(url string) error {

@@ -245,7 +245,7 @@ func TestDaysMissingBeforeTheOldestSample(t *testing.T) {
 	data, want := fleet(t, 3)
 	s := serve(t, data, 1)
 	copiedFrom := firstDay.AddDate(0, 0, -10)
-	s.lookupLacks = coverage.Lacking(coverage.Missing{Cause: coverage.Copying, Span: series.Span{Mint: math.MinInt64, Maxt: copiedFrom.UnixMilli() - 1}})
+	s.lookupLacks = coverage.Lacking(coverage.Missing{Cause: coverage.Copying, Mint: math.MinInt64, Maxt: copiedFrom.UnixMilli() - 1})
 	require.ErrorContains(t, Run(t.Context(), s.opts), "add --allow-missing")
 
 	later := s.opts

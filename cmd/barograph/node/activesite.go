@@ -42,7 +42,7 @@ func (s *stack) activeOptions() *site.ActiveOptions {
 func (s *stack) outages() (all []site.Outage, current bool) {
 	recorded, current := s.ruling.Load().Outages()
 	for _, o := range recorded {
-		all = append(all, site.Outage{Span: series.Span{Mint: o.Begin, Maxt: o.End}, Over: o.Over != 0})
+		all = append(all, site.Outage{Mint: o.Begin, Maxt: o.End, Over: o.Over != 0})
 	}
 	return all, current
 }

@@ -526,7 +526,7 @@ func (r *member) hintGaps() (all []placement.Gap) {
 		if g.Open {
 			to = math.MaxInt64
 		}
-		all = append(all, placement.Gap{Node: g.Peer, Span: series.Span{Mint: g.From, Maxt: to}})
+		all = append(all, placement.Gap{Node: g.Peer, Mint: g.From, Maxt: to})
 	}
 	return all
 }

@@ -43,10 +43,10 @@ func startBench(b *testing.B, text string, changes ...func(*Config)) *Node {
 	dir := b.TempDir()
 	file := filepath.Join(dir, "barograph.yml")
 	require.NoError(b, os.WriteFile(file, []byte(text), 0o600))
-	cfg := Config{Flags: config.Flags{
+	cfg := Config{
 		ConfigFile: file, Name: "test", Storage: config.StorageFlags{Path: filepath.Join(dir, "data")},
 		Web: config.WebFlags{ListenAddresses: []string{"127.0.0.1:0"}},
-	}}
+	}
 	for _, change := range changes {
 		change(&cfg)
 	}

@@ -98,7 +98,7 @@ func (s *stack) mergeProfile() merge.Profile {
 func ruleResults(g *rules.Group, since int64) merge.RuleGroup {
 	interval := g.Interval.Milliseconds()
 	phase := (g.Next(interval) - g.QueryOffset.Milliseconds()) % interval
-	results := merge.RuleGroup{Grid: merge.Grid{Interval: interval, Phase: phase}, Since: since}
+	results := merge.RuleGroup{Interval: interval, Phase: phase, Since: since}
 	for _, r := range g.Rules {
 		if r.Kind == rules.Alerting {
 			results.Alerts = append(results.Alerts, r.Name)

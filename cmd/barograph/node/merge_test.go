@@ -10,7 +10,7 @@ import (
 )
 
 func TestRuleResultsLieOnTheirGrid(t *testing.T) {
-	g := &rules.Group{Key: rules.Key{Namespace: "team", Name: "g"}, Interval: 7 * time.Second, QueryOffset: time.Minute}
+	g := &rules.Group{Namespace: "team", Name: "g", Interval: 7 * time.Second, QueryOffset: time.Minute}
 	grid := ruleResults(g, 0).Grid
 	result := g.Next(time.Now().UnixMilli()) - g.QueryOffset.Milliseconds()
 	require.Zero(t, (result-grid.Phase)%grid.Interval)

@@ -133,7 +133,7 @@ func TestPushesAsScraped(t *testing.T) {
 		eventually(t, func() bool { return len(r.values("up{job='pushed'}[1m]")) > 1 })
 		_, answer = r.do(http.MethodGet, "/api/v1/series?match[]=bytes&match[]=unwanted", "")
 		require.Equal(t, 1, strings.Count(answer, "__name__"), answer)
-		for _, pair := range strings.Split(strings.Trim(want, "{}"), ", ") {
+		for pair := range strings.SplitSeq(strings.Trim(want, "{}"), ", ") {
 			name, v, _ := strings.Cut(pair, "=")
 			require.Contains(t, answer, fmt.Sprintf(`"%s":%s`, name, v))
 		}

@@ -99,7 +99,7 @@ func (r *member) repairGaps() []placement.Gap {
 		if g.Forgot {
 			kind = placement.LostAcknowledged
 		}
-		gaps = append(gaps, placement.Gap{Node: r.cluster.Self(), Span: series.Span{Mint: g.From, Maxt: g.To}, Kind: kind})
+		gaps = append(gaps, placement.Gap{Node: r.cluster.Self(), Mint: g.From, Maxt: g.To, Kind: kind})
 	}
 	return gaps
 }

@@ -23,7 +23,7 @@ var simShards = flag.Bool("sim.shards", false, "run the simulation of a cluster 
 
 func TestShardsFlag(t *testing.T) {
 	for shards, valid := range map[int]bool{0: true, 1: true, 1024: true, 4096: true, -2: false, 300: false, 8192: false} {
-		cfg := Config{Flags: config.Flags{Cluster: config.ClusterFlags{Shards: shards}}}
+		cfg := Config{Cluster: config.ClusterFlags{Shards: shards}}
 		require.NoError(t, cfg.EnsureDefaults())
 		if valid {
 			require.NoError(t, cfg.Validate())

@@ -130,7 +130,7 @@ func newFleet(t *testing.T, seed uint64, s shape) *fleet {
 // newSimNode returns a machine with an empty data directory beside its configuration file.
 func newSimNode(t *testing.T, name, configFile string) *simNode {
 	n := &simNode{name: name, mem: crashfs.New()}
-	n.cfg = Config{Flags: config.Flags{ConfigFile: configFile, Name: name}, segment: simSegment}
+	n.cfg = Config{ConfigFile: configFile, Name: name, segment: simSegment}
 	n.cfg.Storage.Path = filepath.Join(filepath.Dir(configFile), name)
 	n.cfg.Storage.ChunkMemory = 1 << 10 // So chunks are spilled, too.
 	n.cfg.Web.EnableAdminAPI = true     // Else none drains or is removed.

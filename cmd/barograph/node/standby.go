@@ -174,7 +174,7 @@ func (s *stack) deleteSeries(ctx context.Context, mint, maxt int64, ms ...*label
 	if err := s.erase(ctx, mint, maxt, ms...); err != nil {
 		return err
 	}
-	return s.replication.RecordDeletion(ctx, began, feed.Deletion{Span: series.Span{Mint: mint, Maxt: maxt}, Matchers: ms})
+	return s.replication.RecordDeletion(ctx, began, feed.Deletion{Mint: mint, Maxt: maxt, Matchers: ms})
 }
 
 // isDeleting reports whether samples may be missing because of a deletion that is not recorded yet.

@@ -25,8 +25,10 @@ func TestRemoteWrite(t *testing.T) {
 	require.Equal(t, []string{"warning remote-write-rejected "}, ids(k))
 	require.Contains(t, text(List(k)), "401 Unauthorized")
 
-	loss := sender.Loss{Destination: "central", Cause: sender.Removed}
-	loss.Maxt = 3_600_000
+	loss := sender.Loss{
+		Destination: "central", Cause: sender.Removed,
+		Maxt: 3_600_000,
+	}
 	k.RemoteWrite = sender.Overview{Losses: []sender.Loss{loss}}
 	require.Equal(t, []string{"warning remote-write-lost "}, ids(k))
 	require.Contains(t, text(List(k)), "central has given up samples from 1970-01-01T00:00:00Z to 1970-01-01T01:00:00Z, because its entry")

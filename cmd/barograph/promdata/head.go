@@ -166,7 +166,7 @@ func (h *head) add(ref chunks.HeadSeriesRef, s series.Sample) error {
 	d := h.lastDay
 	if number := dayOf(s.T); d == nil || d.number != number {
 		if d = h.days[number]; d == nil {
-			d = &headDay{number: number, Extent: Extent{Span: series.Span{Mint: s.T, Maxt: s.T}}}
+			d = &headDay{number: number, Span: series.Span{Mint: s.T, Maxt: s.T}}
 			h.days[number] = d
 		}
 		h.lastDay = d

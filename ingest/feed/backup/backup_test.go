@@ -391,7 +391,7 @@ func TestLargePartitions(t *testing.T) {
 	for tasks := 1; !left.Empty(); tasks++ {
 		require.LessOrEqual(t, tasks, 2)
 		c := copier{
-			task: task{Range: archive.Range{Maxt: day - 1}, Partitions: left}, archive: archive.New(b, testCluster), metrics: newMetrics(nil, nil),
+			Maxt: day - 1, Partitions: left, archive: archive.New(b, testCluster), metrics: newMetrics(nil, nil),
 			read: func(_ context.Context, shards *series.ShardSet, _, _ int64) (chunk.SeriesSet, *series.ShardSet, error) {
 				some := slices.DeleteFunc(slices.Clone(all), func(s chunk.Series) bool { return !shards.Has(s.Fingerprint) })
 				require.LessOrEqual(t, len(some)*perSeries, 3*pieceBytes)

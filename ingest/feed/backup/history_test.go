@@ -378,7 +378,7 @@ func TestBackupOfRelease030(t *testing.T) {
 		old, err := json.Marshal(map[string]any{"manifest": newest, "began": released[0].Time, "completeAt": m.CompleteAt, "epoch": 1})
 		require.NoError(w.t, err)
 		w.nodes[0].SetDown(false)
-		err = w.state.Commit(w.t.Context(), w.nodes[0].Propose, feed.Checkpointed{Cursor: feed.Cursor{Number: 1, At: m.CompleteAt}, Checkpoint: old})
+		err = w.state.Commit(w.t.Context(), w.nodes[0].Propose, feed.Checkpointed{Number: 1, At: m.CompleteAt, Checkpoint: old})
 		require.NoError(w.t, err)
 		w.record(seriesName(2), deletion.Span)
 		w.locked(func() { w.mu.samples = saved })

@@ -74,7 +74,7 @@ func (c *copier) lacking(ctx context.Context, want []chunk.Series, within archiv
 	first, last := feed.PrefixOf(want[0].Fingerprint), feed.PrefixOf(want[len(want)-1].Fingerprint)
 	store := feed.Store{Read: c.read}.Between(first, last)
 
-	reader := copier{task: task{Range: within}, read: store.Read, metrics: c.metrics}
+	reader := copier{Range: within, read: store.Read, metrics: c.metrics}
 	for _, s := range want {
 		reader.Partitions = reader.Partitions.With(partOf(s))
 	}

@@ -96,7 +96,7 @@ func (d *badDay) noteLosses() {
 	for _, u := range d.nodes[0].sender.Unlisted() {
 		if !d.moved[u.Destination] {
 			d.moved[u.Destination] = true
-			d.reported = append(d.reported, Loss{Span: series.Span{Mint: u.Since.UnixMilli(), Maxt: now()}})
+			d.reported = append(d.reported, Loss{Mint: u.Since.UnixMilli(), Maxt: now()})
 		}
 	}
 	for _, l := range d.nodes[0].sender.Losses() {

@@ -17,7 +17,7 @@ const carryTimeout = 10 * time.Second
 // Carry gives a new cluster the progress that this node had made when it was standalone, unless the cluster has its own. It
 // retries, and returns false if ctx has ended first.
 func (s *Sender) Carry(ctx context.Context, former *Progress) bool {
-	next := feed.Checkpointed{Cursor: feed.Cursor{Number: 1}, Checkpoint: inCluster(former.Cursor(), s.opts.Peers.Self())}
+	next := feed.Checkpointed{Number: 1, Checkpoint: inCluster(former.Cursor(), s.opts.Peers.Self())}
 	for len(next.Checkpoint) > 0 && s.opts.State.Cursor().Number == 0 {
 		attempt, cancel := context.WithTimeout(ctx, carryTimeout)
 		err := s.opts.State.Commit(attempt, s.opts.Peers.Propose, next)

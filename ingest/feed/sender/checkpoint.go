@@ -85,7 +85,7 @@ func (c checkpoint) learn(r feed.Changed, now int64) (checkpoint, feed.Backlog) 
 	}
 	switch {
 	case untracked(r):
-		due = due.With(feed.BacklogRange{Span: series.Span{Mint: c.Known - rewind, Maxt: now + ahead}, Unverified: feed.AllPartitions()})
+		due = due.With(feed.BacklogRange{Mint: c.Known - rewind, Maxt: now + ahead, Unverified: feed.AllPartitions()})
 		// Writers move forward in time, so what is unknown probably follows what they wrote last.
 		add(series.Span{Mint: c.At, Maxt: now + ahead})
 		for _, s := range c.Recent {
@@ -136,7 +136,7 @@ func union(spans []series.Span) (all []series.Span) {
 // newQueue returns the queue of a destination that begins at start.
 func newQueue(start, now int64) queue {
 	q := queue{Start: start, Sent: start - 1, CaughtUp: start}
-	return q.with(feed.Backlog{{Span: series.Span{Mint: start, Maxt: now + ahead}, Changed: feed.AllPartitions()}})
+	return q.with(feed.Backlog{{Mint: start, Maxt: now + ahead, Changed: feed.AllPartitions()}})
 }
 
 // with adds due times.

@@ -133,7 +133,7 @@ func TestProgressWithAFullBacklog(t *testing.T) {
 	unreadable := feed.OnePartition(0)
 	var q queue
 	for i := range int64(feed.MaxBacklog - 1) {
-		q = q.with(feed.Backlog{{Span: series.Span{Mint: i * hour, Maxt: i * hour}, Changed: unreadable}})
+		q = q.with(feed.Backlog{{Mint: i * hour, Maxt: i * hour, Changed: unreadable}})
 	}
 	due := series.Span{Mint: 100 * hour, Maxt: 101*hour - 1}
 	q = q.with(feed.Backlog{{Span: due, Changed: feed.AllPartitions()}})

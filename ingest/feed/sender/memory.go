@@ -164,7 +164,7 @@ func (m *memory) remember(s chunk.Series) (*known, identity) {
 	p, id := m.identify(s.Fingerprint, s.Labels)
 	k, had := p.series[id]
 	if !had {
-		k = &known{position: position{sample: p.start - 1, exemplar: p.start - 1, skipped: noTimes}}
+		k = &known{sample: p.start - 1, exemplar: p.start - 1, skipped: noTimes}
 		m.inbox.take(s.Fingerprint, k)
 		p.series[id] = k
 	}

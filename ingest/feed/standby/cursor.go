@@ -59,7 +59,7 @@ type Cursor struct {
 // compared once more.
 func (m Cursor) withDeltas() Cursor {
 	if !m.Deltas && m.At != 0 {
-		m.Cursor = m.Recheck(feed.TimeRange{Span: series.Span{Mint: m.Stored, Maxt: m.At}, Partitions: feed.AllPartitions()})
+		m.Cursor = m.Recheck(feed.TimeRange{Mint: m.Stored, Maxt: m.At, Partitions: feed.AllPartitions()})
 	}
 	m.Deltas = true
 	return m
@@ -93,7 +93,7 @@ func (m Cursor) Newest() (all []feed.TimeRange) {
 			last.Mint, last.Partitions = max(o.Mint, from), last.Partitions.With(o.Partitions())
 			continue
 		}
-		all = append(all, feed.TimeRange{Span: series.Span{Mint: max(o.Mint, from), Maxt: o.Maxt}, Partitions: o.Partitions()})
+		all = append(all, feed.TimeRange{Mint: max(o.Mint, from), Maxt: o.Maxt, Partitions: o.Partitions()})
 	}
 	return all
 }

@@ -28,8 +28,8 @@ func ms(d time.Duration) int64 { return d.Milliseconds() }
 func TestOrder(t *testing.T) {
 	now := time.Date(2026, 1, 10, 12, 30, 0, 0, time.UTC)
 	first := Cursor{}.Learn(&wire.Changes{
-		Changes: feed.Changes{Stamp: []byte("a"), Now: now.UnixMilli(), Unverified: []series.Span{series.Always()}},
-		Oldest:  now.Add(-30 * 24 * time.Hour).UnixMilli(),
+		Stamp: []byte("a"), Now: now.UnixMilli(), Unverified: []series.Span{series.Always()},
+		Oldest: now.Add(-30 * 24 * time.Hour).UnixMilli(),
 	}, now, keeps(5*time.Hour))
 	require.Equal(t, now.Add(-recent).UnixMilli(), first.Until())
 	require.Equal(t, 5*time.Hour, first.BacklogLength(), "what the copy does not keep is not owed")
@@ -57,8 +57,8 @@ func TestOrder(t *testing.T) {
 
 	// After a cut of an hour its samples are owed, the newest first.
 	now = now.Add(time.Hour)
-	m = m.Learn(&wire.Changes{Changes: feed.Changes{Now: now.UnixMilli(), Changed: []series.Span{{Mint: now.Add(-time.Hour).UnixMilli(), Maxt: now.UnixMilli()}}}}, now, keeps(5*time.Hour))
-	require.Equal(t, []feed.TimeRange{{Span: series.Span{Mint: now.Add(-recent).UnixMilli(), Maxt: now.UnixMilli()}, Partitions: feed.AllPartitions()}}, m.Newest())
+	m = m.Learn(&wire.Changes{Now: now.UnixMilli(), Changed: []series.Span{{Mint: now.Add(-time.Hour).UnixMilli(), Maxt: now.UnixMilli()}}}, now, keeps(5*time.Hour))
+	require.Equal(t, []feed.TimeRange{{Mint: now.Add(-recent).UnixMilli(), Maxt: now.UnixMilli(), Partitions: feed.AllPartitions()}}, m.Newest())
 	m.Cursor = m.Done(feed.TimeRange{Span: m.Newest()[0].Span, Partitions: feed.AllPartitions().Without(parts(3))})
 	require.Equal(t, parts(3), m.Newest()[0].Partitions, "what could not be read is still owed")
 	require.Equal(t, now.Add(-recent).UnixMilli(), m.Until())
@@ -70,11 +70,11 @@ func TestOrder(t *testing.T) {
 func TestNearTimes(t *testing.T) {
 	at := time.Unix(1e9, 0)
 	before := func(seconds int64) int64 { return at.UnixMilli() - 1000*seconds }
-	m := Cursor{}.Learn(&wire.Changes{Changes: feed.Changes{Now: at.UnixMilli(), Changed: []series.Span{
+	m := Cursor{}.Learn(&wire.Changes{Now: at.UnixMilli(), Changed: []series.Span{
 		{Mint: before(900), Maxt: before(400)}, {Mint: before(60), Maxt: before(50)}, {Mint: before(40), Maxt: before(20)}, {Mint: before(10), Maxt: before(5)},
-	}}}, at, keeps(time.Hour))
+	}}, at, keeps(time.Hour))
 	require.Equal(t, []feed.TimeRange{
-		{Span: series.Span{Mint: before(60), Maxt: before(5)}, Partitions: feed.AllPartitions()}, {Span: series.Span{Mint: before(600), Maxt: before(400)}, Partitions: feed.AllPartitions()},
+		{Mint: before(60), Maxt: before(5), Partitions: feed.AllPartitions()}, {Mint: before(600), Maxt: before(400), Partitions: feed.AllPartitions()},
 	}, m.Newest())
 }
 
@@ -83,20 +83,21 @@ func TestChangesOfDownsampledDays(t *testing.T) {
 	const day = 24 * time.Hour
 	now := time.Unix(1e9, 0)
 	ago := func(d time.Duration) int64 { return now.Add(-d).UnixMilli() }
-	m := Cursor{Cursor: feed.Cursor{At: ago(time.Second)}}.Learn(&wire.Changes{Oldest: ago(30 * day), Changes: feed.Changes{
-		Now: ago(0), Unverified: []series.Span{{Mint: math.MinInt64, Maxt: ago(350 * day)}},
+	m := Cursor{At: ago(time.Second)}.Learn(&wire.Changes{
+		Oldest: ago(30 * day),
+		Now:    ago(0), Unverified: []series.Span{{Mint: math.MinInt64, Maxt: ago(350 * day)}},
 		Changed: []series.Span{{Mint: ago(400 * day), Maxt: ago(360 * day)}, {Mint: ago(300 * day), Maxt: ago(40 * day)}},
-	}}, now, feed.Retention{Samples: 30 * day, Longest: 365 * day})
+	}, now, feed.Retention{Samples: 30 * day, Longest: 365 * day})
 	require.Equal(t, feed.Backlog{
-		{Span: series.Span{Mint: ago(365 * day), Maxt: ago(350 * day)}, Unverified: feed.AllPartitions()},
-		{Span: series.Span{Mint: ago(300 * day), Maxt: ago(40 * day)}, Unverified: feed.AllPartitions()},
+		{Mint: ago(365 * day), Maxt: ago(350 * day), Unverified: feed.AllPartitions()},
+		{Mint: ago(300 * day), Maxt: ago(40 * day), Unverified: feed.AllPartitions()},
 	}, m.Backlog)
 }
 
 // TestManyTimes are joined, and what is too old is forgotten.
 func TestManyTimes(t *testing.T) {
 	now := time.Unix(1e9, 0)
-	c := &wire.Changes{Changes: feed.Changes{Now: now.UnixMilli()}, Oldest: math.MinInt64}
+	c := &wire.Changes{Now: now.UnixMilli(), Oldest: math.MinInt64}
 	for i := range int64(2 * feed.MaxBacklog) {
 		at := now.UnixMilli() - 10*i*ms(time.Minute)
 		c.Changed = append(c.Changed, series.Span{Mint: at, Maxt: at + 10})
@@ -106,7 +107,7 @@ func TestManyTimes(t *testing.T) {
 	for _, s := range c.Changed {
 		require.True(t, slices.ContainsFunc(m.Backlog, func(o feed.BacklogRange) bool { return o.Mint <= s.Mint && s.Maxt <= o.Maxt }))
 	}
-	m = m.Learn(&wire.Changes{Changes: feed.Changes{Now: now.UnixMilli()}, Oldest: math.MinInt64}, now, keeps(time.Hour))
+	m = m.Learn(&wire.Changes{Now: now.UnixMilli(), Oldest: math.MinInt64}, now, keeps(time.Hour))
 	require.Equal(t, now.Add(-time.Hour).UnixMilli(), m.Backlog[0].Mint)
 	require.Len(t, m.Backlog, 7)
 }

@@ -102,7 +102,7 @@ func TestDeletionWaitsForTasks(t *testing.T) {
 		w := newWorld(t, 1, sixNodes, delayOnce(old, 90*time.Second), func(w *world) { w.scrape(old) })
 		time.Sleep(time.Second)
 		d := feed.Deletion{
-			Span:     series.Span{Mint: old.UnixMilli(), Maxt: old.UnixMilli()},
+			Mint: old.UnixMilli(), Maxt: old.UnixMilli(),
 			Matchers: []*labels.Matcher{labels.MustNewMatcher(labels.MatchEqual, "__name__", "m")},
 		}
 		w.set(func() { require.NoError(t, w.region.Delete(t.Context(), d.Mint, d.Maxt, d.Matchers...)) })
@@ -190,7 +190,7 @@ func TestCursorIsReplacedDuringARound(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, delayOnce(time.Now(), 5*time.Second))
 		time.Sleep(time.Second)
-		replaced := Cursor{Cursor: feed.Cursor{Number: 1}, Replaced: 42}
+		replaced := Cursor{Number: 1, Replaced: 42}
 		f := w.followers[0]
 		require.NoError(t, w.state.Commit(t.Context(), f.opts.Propose, replaced))
 

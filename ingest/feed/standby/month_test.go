@@ -149,7 +149,7 @@ func TestPagesSkipNothingThatWasUnreadable(t *testing.T) {
 		})
 
 		peer := NewPeer(Options{Region: "shanghai", State: w.state}, w.settings, false)
-		page := Page{TimeRange: feed.TimeRange{Span: series.MonthOf(m.series[0].Chunks[0].MinT), Partitions: feed.AllPartitions()}, Paged: true}
+		page := Page{Span: series.MonthOf(m.series[0].Chunks[0].MinT), Partitions: feed.AllPartitions(), Paged: true}
 		for request := 0; !page.Partitions.Empty(); request++ {
 			require.Less(t, request, 20)
 			switch request {
@@ -177,9 +177,11 @@ func TestPagesSkipNothingThatWasUnreadable(t *testing.T) {
 func TestDistantChangesOfAMonthAreReadApart(t *testing.T) {
 	month := series.MonthOf(0)
 	firstDay, lastDay := series.Aligned(month.Mint, storedSlot.Milliseconds()), series.Aligned(month.Maxt, storedSlot.Milliseconds())
-	c := Cursor{Stored: 2 * month.Maxt}
-	c.At = 3 * month.Maxt
-	c.Backlog = feed.Backlog{{Span: firstDay, Changed: feed.AllPartitions()}, {Span: lastDay, Changed: feed.AllPartitions()}}
+	c := Cursor{
+		Stored:  2 * month.Maxt,
+		At:      3 * month.Maxt,
+		Backlog: feed.Backlog{{Span: firstDay, Changed: feed.AllPartitions()}, {Span: lastDay, Changed: feed.AllPartitions()}},
+	}
 
 	next, _ := c.Older()
 	require.Equal(t, lastDay, next.Span)

@@ -20,7 +20,7 @@ type planOfOneSlot struct {
 func newPlanOfOneSlot() *planOfOneSlot {
 	now := time.Date(2026, 1, 2, 12, 0, 0, 0, time.UTC)
 	span := series.Aligned(now.Add(-24*time.Hour).UnixMilli(), slot.Milliseconds())
-	return &planOfOneSlot{plan: newPlan(Cursor{Cursor: feed.Cursor{At: now.UnixMilli()}}), span: span, now: now}
+	return &planOfOneSlot{plan: newPlan(Cursor{At: now.UnixMilli()}), span: span, now: now}
 }
 
 func (p *planOfOneSlot) change(partitions feed.Partitions) {

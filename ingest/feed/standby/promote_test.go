@@ -7,7 +7,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
 
@@ -20,7 +19,7 @@ func promoted(m Cursor) (Cursor, error) {
 func TestChangeIsRepeatedAfterAFasterOne(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s, proposals := NewState(), 0
-		followed := Cursor{Cursor: feed.Cursor{Number: 1, Stamp: []byte{1}, At: time.Now().UnixMilli()}}
+		followed := Cursor{Number: 1, Stamp: []byte{1}, At: time.Now().UnixMilli()}
 		require.NoError(t, change(t.Context(), s, func(_ context.Context, _ string, proposed []byte) ([]byte, error) {
 			if proposals == 0 {
 				s.Apply(command(followed))

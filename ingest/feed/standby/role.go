@@ -9,7 +9,6 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/barograph-db/barograph/cluster/durable"
-	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/storage/fields"
 )
 
@@ -87,7 +86,7 @@ func RoleOf(m Cursor) Role {
 
 // Cursor returns a cursor that keeps the role, for a cluster that has lost its own.
 func (r Role) Cursor() Cursor {
-	m := Cursor{Cursor: feed.Cursor{Number: r.Number, At: r.Until}, Promoted: r.Promoted}
+	m := Cursor{Number: r.Number, At: r.Until, Promoted: r.Promoted}
 	m.Site = Site{Term: r.Term, First: r.First, Drill: r.Drill}
 	if r.HandingOver {
 		m.Site.Phase = HandingOver

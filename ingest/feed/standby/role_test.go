@@ -7,7 +7,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/durable"
-	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/storage/fields"
 )
 
@@ -16,10 +15,10 @@ func TestRole(t *testing.T) {
 	r, err := ReadRole(fs, "role.json")
 	require.NoError(t, err)
 	require.Zero(t, r, "a copy")
-	_, differs := r.Next(Cursor{Cursor: feed.Cursor{Number: 5, At: 7}})
+	_, differs := r.Next(Cursor{Number: 5, At: 7})
 	require.False(t, differs)
 
-	r, differs = r.Next(Cursor{Cursor: feed.Cursor{Number: 8, At: 1767225600000}, Promoted: 1767225700000})
+	r, differs = r.Next(Cursor{Number: 8, At: 1767225600000, Promoted: 1767225700000})
 	require.True(t, differs)
 	require.NoError(t, r.Save(fs, "role.json"))
 	text, err := durable.Read(fs, "role.json", maxRole)
@@ -29,9 +28,9 @@ func TestRole(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, r, again)
 
-	_, differs = r.Next(Cursor{Cursor: feed.Cursor{Number: 7, At: 1767225600000}})
+	_, differs = r.Next(Cursor{Number: 7, At: 1767225600000})
 	require.False(t, differs, "a mark from before, which a node has right after its start")
-	r, differs = r.Next(Cursor{Cursor: feed.Cursor{Number: 9}})
+	r, differs = r.Next(Cursor{Number: 9})
 	require.True(t, differs)
 	require.Equal(t, Role{Version: 1, Number: 9}, r)
 

@@ -9,7 +9,6 @@ import (
 
 	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/storage/fields"
-	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/storagetest/golden"
 )
 
@@ -29,7 +28,7 @@ func TestStateOfRelease030(t *testing.T) {
 	s := NewState()
 	require.NoError(t, s.Restore([]byte(text)))
 	require.Equal(t, Cursor{
-		Cursor: feed.Cursor{Number: 7, Stamp: []byte{1, 164}, At: 5, Backlog: feed.Backlog{{Span: series.Span{Mint: 1, Maxt: 2}, Unverified: feed.AllPartitions()}}},
+		Number: 7, Stamp: []byte{1, 164}, At: 5, Backlog: feed.Backlog{{Mint: 1, Maxt: 2, Unverified: feed.AllPartitions()}},
 		Stored: 3, Promoted: 6, Primary: "east", Replaced: 4,
 	}, s.Cursor())
 	require.Equal(t, text, string(command(s.Cursor())))
@@ -41,10 +40,10 @@ func TestGoldenState(t *testing.T) {
 	require.NoError(t, err)
 	require.Empty(t, empty, "older nodes can read snapshots without a mark")
 	var text []string
-	first := Cursor{Cursor: feed.Cursor{Number: 1, Stamp: []byte{1, 164}, At: 1767225600000}}
+	first := Cursor{Number: 1, Stamp: []byte{1, 164}, At: 1767225600000}
 	second := first
 	second.Number, second.Backlog = 2, []feed.BacklogRange{
-		{Span: series.Span{Mint: 1, Maxt: 2}, Changed: feed.AllPartitions()}, {Span: series.Span{Mint: 5, Maxt: 6}, Changed: parts(0, 65), Unverified: parts(255)},
+		{Mint: 1, Maxt: 2, Changed: feed.AllPartitions()}, {Mint: 5, Maxt: 6, Changed: parts(0, 65), Unverified: parts(255)},
 	}
 	for _, m := range []Cursor{first, first, second} {
 		text = append(text, string(command(m)), string(s.Apply(command(m))))

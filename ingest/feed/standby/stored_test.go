@@ -42,7 +42,7 @@ func TestInBatches(t *testing.T) {
 	set := &listedSet{list: []chunk.Series{{Fingerprint: 2, Chunks: raw}, {Fingerprint: 1 << 63, Chunks: raw}, {Fingerprint: 1, Chunks: windows}}}
 
 	var got []series.Span
-	require.NoError(t, inBatches(set, feed.TimeRange{Span: series.Span{Mint: 7 * minute, Maxt: 12 * minute}, Partitions: feed.PartitionsOf(first)}, func(batch []chunk.Series) error {
+	require.NoError(t, inBatches(set, feed.TimeRange{Mint: 7 * minute, Maxt: 12 * minute, Partitions: feed.PartitionsOf(first)}, func(batch []chunk.Series) error {
 		require.Len(t, batch, 1, "a batch is sorted, and has only the parts of the time range")
 		got = append(got, series.Span{Mint: batch[0].Chunks[0].MinT, Maxt: batch[0].Chunks[0].MaxT})
 		return nil

@@ -183,7 +183,7 @@ func TestSessionsBehindALoadBalancer(t *testing.T) {
 }
 
 func TestTaskFormat(t *testing.T) {
-	ranges := []feed.TimeRange{{Span: series.Span{Mint: 1, Maxt: 2}, Partitions: feed.AllPartitions()}}
+	ranges := []feed.TimeRange{{Mint: 1, Maxt: 2, Partitions: feed.AllPartitions()}}
 	const encoded = `[{"Mint":1,"Maxt":2,"Partitions":"all"}]`
 	for want, message := range map[string]any{
 		`{"kind":"copy","ranges":` + encoded + `,"urls":["http://a"],"takeover":true,"rate":3}`: task{

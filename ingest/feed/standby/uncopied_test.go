@@ -35,8 +35,8 @@ func TestUncopied(t *testing.T) {
 		"outage with a lost log": {lastPoll: ago(day), unverified: all, want: between(day, recent)},
 	} {
 		t.Run(name, func(t *testing.T) {
-			report := &wire.Changes{Changes: feed.Changes{Now: ago(0), Changed: tc.changed, Unverified: tc.unverified}}
-			m := Cursor{Cursor: feed.Cursor{At: tc.lastPoll}}.Learn(report, now, feed.Retention{Samples: 10 * day, Longest: 100 * day})
+			report := &wire.Changes{Now: ago(0), Changed: tc.changed, Unverified: tc.unverified}
+			m := Cursor{At: tc.lastPoll}.Learn(report, now, feed.Retention{Samples: 10 * day, Longest: 100 * day})
 			m.Promoted, m.Site.Outstanding = ago(0), true
 			require.Equal(t, tc.want == nil, m.Uncopied(0) == nil)
 

@@ -184,9 +184,9 @@ func newWorld(t *testing.T, seed uint64, setup ...func(*world)) *world {
 			x := frame.Exemplar{T: 1, V: 2, Labels: series.FromStrings("trace_id", "x")}
 			return []frame.ExemplarSeries{{Labels: series.FromStrings("__name__", "m", "i", "1"), Exemplars: []frame.Exemplar{x}}}, nil
 		},
-		Store: feed.Store{Active: pieces, Read: func(ctx context.Context, shards *series.ShardSet, mint, maxt int64) (chunk.SeriesSet, *series.ShardSet, error) {
+		Active: pieces, Read: func(ctx context.Context, shards *series.ShardSet, mint, maxt int64) (chunk.SeriesSet, *series.ShardSet, error) {
 			if w.afterRead != nil {
-				defer w.afterRead(ctx, feed.TimeRange{Span: series.Span{Mint: mint, Maxt: maxt}, Partitions: feed.PartitionsOf(shards)})
+				defer w.afterRead(ctx, feed.TimeRange{Mint: mint, Maxt: maxt, Partitions: feed.PartitionsOf(shards)})
 			}
 			w.mu.Lock()
 			defer w.mu.Unlock()
@@ -206,7 +206,7 @@ func newWorld(t *testing.T, seed uint64, setup ...func(*world)) *world {
 			}
 			set, err := w.region.Select(ctx, series.Selector{Mint: mint, Maxt: maxt, Shards: shards})
 			return set, missing, err
-		}},
+		},
 	}
 	w.serves = &opts
 	w.settings = Settings{URLs: []string{"http://sh-1", "http://sh-2"}, Client: &http.Client{Transport: w}, Every: time.Minute, Rate: 1 << 20}

@@ -23,8 +23,8 @@ func TestSlicesKeepTheirBounds(t *testing.T) {
 		key.Phase = rng.Int64N(key.Step)
 		first, reach, bytesPerStep := rng.Int64N(2000)-1000, rng.Int64N(hour<<rng.IntN(8)), int64(1)<<rng.IntN(26)
 		q := Query{
-			Analysis: Analysis{Selectors: []cache.Selector{{From: -reach}}, Overlap: rng.IntN(2) == 0, PreferWhole: rng.IntN(4) == 0},
-			Key:      key, Steps: cache.Steps{First: first, Last: first + 1 + rng.Int64N(300)},
+			Selectors: []cache.Selector{{From: -reach}}, Overlap: rng.IntN(2) == 0, PreferWhole: rng.IntN(4) == 0,
+			Key: key, Steps: cache.Steps{First: first, Last: first + 1 + rng.Int64N(300)},
 		}
 		estimates := []Estimate{nil, func(s cache.Steps) int64 { return bytesPerStep * s.Len() }}
 		c := NewCutter(q, SizesWithin(1<<30), estimates[rng.IntN(2)])

@@ -105,7 +105,7 @@ func (extents) append(dst []byte, e series.Extent) []byte {
 }
 
 func (extents) decode(d *decoder) series.Extent {
-	e := series.Extent{Span: series.Span{Mint: d.Varint(), Maxt: d.Varint()}, Bytes: int64(d.UpTo(math.MaxInt64))}
+	e := series.Extent{Mint: d.Varint(), Maxt: d.Varint(), Bytes: int64(d.UpTo(math.MaxInt64))}
 	if e.Mint > e.Maxt {
 		d.Failf("extent from %d to %d", e.Mint, e.Maxt)
 	}

@@ -75,7 +75,7 @@ func TestBulkIsSentOnlyWithinARegion(t *testing.T) {
 }
 
 func someExtents() []series.Extent {
-	return []series.Extent{{Span: series.Span{Mint: -5, Maxt: 300}, Bytes: 1 << 40}}
+	return []series.Extent{{Mint: -5, Maxt: 300, Bytes: 1 << 40}}
 }
 
 func TestGoldenCopies(t *testing.T) {

@@ -34,7 +34,7 @@ func expression(t testing.TB, text string) *eval.Expr {
 
 // setOf returns a set with this number of groups, with values at three steps.
 func setOf(groups int) *partial.Set {
-	s := &partial.Set{Aggregate: partial.Aggregate{Op: partial.Sum, Steps: 3}}
+	s := &partial.Set{Op: partial.Sum, Steps: 3}
 	for i := range groups {
 		ls := series.FromStrings("g", fmt.Sprintf("%06d", i))
 		c := s.New()

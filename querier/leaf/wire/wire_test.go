@@ -141,7 +141,7 @@ func fleet(t testing.TB, n, samples int) *queriertest.Mem {
 	for i := range n {
 		ls := series.FromStrings("__name__", "m", "i", fmt.Sprint(i), "text", strings.Repeat("x", i%40+1))
 		for j := range samples {
-			all = append(all, queriertest.Sample{Labels: ls, Sample: series.Sample{T: int64(j) * 1000, V: float64(i * j)}})
+			all = append(all, queriertest.Sample{Labels: ls, T: int64(j) * 1000, V: float64(i * j)})
 		}
 	}
 	require.NoError(t, m.Write(context.Background(), all))

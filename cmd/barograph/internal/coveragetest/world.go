@@ -96,7 +96,7 @@ func (w *world) sum() string { return fmt.Sprintf("sum(some @ %d)", w.old.Unix()
 
 func (w *world) newNode(name, region string) *node {
 	web, gossip := w.opts.Machines.Add(name)
-	n := &node{Process: Process{Name: name}, url: "http://" + web, gossip: gossip}
+	n := &node{Name: name, url: "http://" + web, gossip: gossip}
 	n.Flags = []string{
 		"--config.file=" + w.configFile(n), "--cluster.region=" + region, "--web.enable-admin-api", "--web.enable-lifecycle",
 		"--storage.retention=7d",

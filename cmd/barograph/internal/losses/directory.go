@@ -10,7 +10,6 @@ import (
 	"github.com/barograph-db/barograph/cluster/repair"
 	"github.com/barograph-db/barograph/storage"
 	"github.com/barograph-db/barograph/storage/coverage"
-	"github.com/barograph-db/barograph/storage/series"
 )
 
 // Directory is the data directory of a stopped node, which knows what that node has lost.
@@ -31,7 +30,7 @@ func OpenDirectory(fs vfs.FS, path string) Directory {
 func (d Directory) Losses(verdict storage.Loss, now time.Time) (cluster, replica coverage.Coverage, _ error) {
 	latest := OpenLatest(d.fs, d.path, slog.New(slog.DiscardHandler))
 	if reported := latest.record().Reported; reported.Shards > 0 {
-		cluster = coverage.Lacking(coverage.Missing{Cause: coverage.Lost, Span: series.Span{Mint: math.MinInt64, Maxt: reported.Before - 1}})
+		cluster = coverage.Lacking(coverage.Missing{Cause: coverage.Lost, Mint: math.MinInt64, Maxt: reported.Before - 1})
 	}
 	latest.ObserveStandalone(d.previousVerdict, now)
 	replica = coverage.Lacking(latest.Standalone(verdict)...)
@@ -45,7 +44,7 @@ func (d Directory) Losses(verdict storage.Loss, now time.Time) (cluster, replica
 func OfGaps(gaps []repair.Gap) (lost coverage.Coverage) {
 	for _, g := range gaps {
 		if g.Forgot {
-			lost = lost.Merge(coverage.Lacking(coverage.Missing{Cause: coverage.Lost, Span: series.Span{Mint: g.From, Maxt: g.To}}))
+			lost = lost.Merge(coverage.Lacking(coverage.Missing{Cause: coverage.Lost, Mint: g.From, Maxt: g.To}))
 		}
 	}
 	return lost

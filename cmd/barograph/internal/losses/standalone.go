@@ -8,7 +8,6 @@ import (
 
 	"github.com/barograph-db/barograph/storage"
 	"github.com/barograph-db/barograph/storage/coverage"
-	"github.com/barograph-db/barograph/storage/series"
 )
 
 // VerdictTime returns when the storage's record of a loss was last written, or zero if there is none. That is not the time of the
@@ -45,8 +44,8 @@ func (l *Latest) Standalone(loss storage.Loss) []coverage.Missing {
 	}
 
 	return []coverage.Missing{{
-		Cause:  coverage.Lost,
-		Span:   series.Span{Mint: math.MinInt64, Maxt: l.Noticed()},
+		Cause: coverage.Lost,
+		Mint:  math.MinInt64, Maxt: l.Noticed(),
 		Reason: "this node may have had the last copy of some samples, and " + loss.String(),
 	}}
 }

@@ -235,7 +235,7 @@ func TestAnotherTimeWaitsAnew(t *testing.T) {
 
 func TestJoin(t *testing.T) {
 	member := func(times string, data oldest) peer {
-		return peer{alive: true, heard: true, announcement: announcement{Times: recordOf(t, times).Times, Decided: true, Oldest: data}}
+		return peer{alive: true, heard: true, Times: recordOf(t, times).Times, Decided: true, Oldest: data}
 	}
 	newcomer, silent, down := peer{alive: true, heard: true}, peer{alive: true}, peer{}
 	earlier, unconfirmed, founder := member("30d", nil), member("30d", nil), member("1y", nil)

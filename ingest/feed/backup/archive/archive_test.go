@@ -65,7 +65,7 @@ func writeBackup(t *testing.T, a *Archive, now int64) (Entry, *Manifest, Object)
 	o, err := a.PutBundle(t.Context(), now, 0, &w)
 	require.NoError(t, err)
 	d, err := a.PutList(t.Context(), now, 0, []Segment{{
-		Range: Range{Maxt: day - 1}, Partitions: feed.AllPartitions(), ReadAt: now, Deleted: 2, Digest: &Digest{Sum: 1 << 63, Samples: 1}, Objects: []Object{o},
+		Maxt: day - 1, Partitions: feed.AllPartitions(), ReadAt: now, Deleted: 2, Digest: &Digest{Sum: 1 << 63, Samples: 1}, Objects: []Object{o},
 	}})
 	require.NoError(t, err)
 	m := &Manifest{Name: "prod", Time: now, Complete: true, CompleteAt: now, Days: []Day{d}}

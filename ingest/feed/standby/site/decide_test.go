@@ -120,7 +120,7 @@ func TestStandbySwitches(t *testing.T) {
 func TestAdoptFork(t *testing.T) {
 	promoted := func(from string) Status {
 		fork := standby.Fork{At: 2000, Until: 1000, By: "a", From: from, Stamp: []byte("fork")}
-		return Status{ID: "a", Primary: true, Term: 2, Finalized: true, Follows: true, Details: Details{Fork: fork}}
+		return Status{ID: "a", Primary: true, Term: 2, Finalized: true, Follows: true, Fork: fork}
 	}
 
 	var former standby.Cursor
@@ -132,7 +132,7 @@ func TestAdoptFork(t *testing.T) {
 	seeing(promoted("b")).decide(&former)
 	require.Equal(t, "later", string(former.Stamp), "a fork counts once")
 
-	third := standby.Cursor{Cursor: feed.Cursor{At: noon.UnixMilli()}, Primary: "c"}
+	third := standby.Cursor{At: noon.UnixMilli(), Primary: "c"}
 	seeing(promoted("c")).decide(&third)
 	require.Equal(t, "a", third.Primary)
 	require.Equal(t, 24*time.Hour, third.BacklogLength())

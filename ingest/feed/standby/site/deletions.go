@@ -3,7 +3,6 @@ package site
 import (
 	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/ingest/feed/standby"
-	"github.com/barograph-db/barograph/storage/series"
 )
 
 // OwnDeletions implements standby.Options.OwnDeletions. If a former primary copied these samples back, its successor would take
@@ -31,7 +30,7 @@ func (s *Site) deletionsSince(fork standby.Fork) []feed.Deletion {
 func (s *Site) recheckDeletions(m *standby.Cursor) {
 	oldest := s.opts.Clock.Now().Add(-s.opts.Retention().Longest).UnixMilli()
 	for _, d := range s.deletionsSince(m.Site.Fork) {
-		m.Cursor = m.Recheck(feed.TimeRange{Span: series.Span{Mint: max(d.Mint, oldest), Maxt: d.Maxt}, Partitions: feed.AllPartitions()})
+		m.Cursor = m.Recheck(feed.TimeRange{Mint: max(d.Mint, oldest), Maxt: d.Maxt, Partitions: feed.AllPartitions()})
 		m.Backlog = m.Backlog.Limit()
 	}
 }

@@ -236,7 +236,7 @@ func (f *filler) hole(p piece, other *Status) merge.Hole {
 // copy fills some partitions of a hole, and removes those that are done from left.
 func (f *filler) copy(ctx context.Context, peer *standby.Peer, h merge.Hole, left *feed.Partitions) error {
 	for !left.Empty() {
-		rest, err := f.copyPage(ctx, peer, h, standby.Page{TimeRange: feed.TimeRange{Span: h.Needed(), Partitions: *left}})
+		rest, err := f.copyPage(ctx, peer, h, standby.Page{Span: h.Needed(), Partitions: *left})
 		if err != nil {
 			return err
 		}

@@ -82,11 +82,11 @@ func nextPiece(p standby.Pair, now time.Time, raw int64) (_ piece, due bool) {
 
 	if len(p.Holes) > 0 {
 		h := p.Holes[0]
-		next := piece{Span: series.Span{Mint: h.Left.Mint, Maxt: min(h.Left.Maxt, slotOf(h.Left.Mint).Maxt)}, outage: h.Outage}
+		next := piece{Mint: h.Left.Mint, Maxt: min(h.Left.Maxt, slotOf(h.Left.Mint).Maxt), outage: h.Outage}
 		return next, next.Maxt <= settled
 	}
 	if h := p.History; h != nil {
-		return piece{Span: series.Span{Mint: max(h.Mint, slotOf(h.Maxt).Mint), Maxt: h.Maxt}}, h.Maxt <= settled
+		return piece{Mint: max(h.Mint, slotOf(h.Maxt).Mint), Maxt: h.Maxt}, h.Maxt <= settled
 	}
 	return piece{}, false
 }

@@ -120,7 +120,7 @@ func newActiveSite(t *testing.T, own, other *listStore, history series.Span) *Si
 
 	const url = "http://other"
 	client := &http.Client{Transport: directLink{source.New(source.Options{Store: other.store()})}}
-	s.Set(Settings{Settings: standby.Settings{URLs: []string{url}, Client: client, Rate: 100}})
+	s.Set(Settings{URLs: []string{url}, Client: client, Rate: 100})
 	*s.watcher.mu.probes[url] = probe{began: time.Now(), status: &Status{ID: "other", Active: true, Finalized: true, RawRetention: day}}
 
 	require.NoError(t, s.change(t.Context(), func(c *standby.Cursor) error {

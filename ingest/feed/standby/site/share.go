@@ -236,7 +236,7 @@ func (s *Site) repeatDeletion(ctx context.Context, d catalog.Deletion) error {
 		return err
 	}
 	began := s.opts.Clock.Now()
-	deletion := feed.Deletion{Span: series.Span{Mint: d.Mint, Maxt: d.Maxt}, Matchers: matchers, Mirrored: true}
+	deletion := feed.Deletion{Mint: d.Mint, Maxt: d.Maxt, Matchers: matchers, Mirrored: true}
 	if err := s.opts.Delete(ctx, &deletion); err != nil {
 		return err
 	}

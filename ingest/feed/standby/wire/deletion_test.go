@@ -13,7 +13,7 @@ import (
 )
 
 func TestDeletionOnTheWire(t *testing.T) {
-	d := feed.Deletion{Span: series.Span{Mint: -5, Maxt: 1 << 60}, Matchers: []*labels.Matcher{
+	d := feed.Deletion{Mint: -5, Maxt: 1 << 60, Matchers: []*labels.Matcher{
 		labels.MustNewMatcher(labels.MatchEqual, "job", "a\x00é"), labels.MustNewMatcher(labels.MatchNotRegexp, "i", "1|2"),
 	}}
 	var answer bytes.Buffer

@@ -15,7 +15,7 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-var someRange = feed.TimeRange{Span: series.Span{Mint: -5, Maxt: 1e12}, Partitions: feed.OnePartition(7)}
+var someRange = feed.TimeRange{Mint: -5, Maxt: 1e12, Partitions: feed.OnePartition(7)}
 
 func someSeries() chunk.SeriesSet {
 	ls := series.FromStrings("__name__", "up")
@@ -47,7 +47,7 @@ func FuzzResponse(f *testing.F) {
 	var samples, withCatalog bytes.Buffer
 	w := NewWriter(&samples, func() error { return nil }, "east")
 	_, err := NewPacker().Pack(someSeries(), someRange.Span, w.Record)
-	require.NoError(f, errors.Join(err, w.Changes(Changes{Changes: feed.Changes{Stamp: []byte{1}, Changed: []series.Span{someRange.Span}}}), w.Anew(),
+	require.NoError(f, errors.Join(err, w.Changes(Changes{Stamp: []byte{1}, Changed: []series.Span{someRange.Span}}), w.Anew(),
 		w.Deleted(feed.Deletion{Matchers: []*labels.Matcher{labels.MustNewMatcher(labels.MatchRegexp, "a", "b.*")}}),
 		w.NextPage(0x0701),
 		w.Read(1, someRange.Partitions, true), w.Digests(&feed.Digests{7: {Samples: 1, Sum: 2}}, someRange.Partitions), w.End()))

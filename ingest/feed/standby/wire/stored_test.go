@@ -73,7 +73,7 @@ func TestStoredSeries(t *testing.T) {
 }
 
 func TestQuestions(t *testing.T) {
-	stretches := []feed.TimeRange{{Span: series.Span{Mint: -5, Maxt: 7}, Partitions: feed.AllPartitions()}, {Span: series.Span{Mint: 8, Maxt: 8}, Partitions: feed.Partitions{1, 2, 3, 4}}}
+	stretches := []feed.TimeRange{{Mint: -5, Maxt: 7, Partitions: feed.AllPartitions()}, {Mint: 8, Maxt: 8, Partitions: feed.Partitions{1, 2, 3, 4}}}
 	for _, q := range []Request{
 		{Cursor: []byte("x")},
 		{Digest: &stretches[1]},

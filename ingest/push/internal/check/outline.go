@@ -2,6 +2,7 @@ package check
 
 import (
 	"maps"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -187,10 +188,8 @@ func labelsEnd(l string, i int) int {
 		if n == len(names) || name == "" || strings.HasPrefix(name, "__") || !strings.HasPrefix(l[end:], `="`) {
 			return 0
 		}
-		for _, other := range names[:n] {
-			if other == name {
-				return 0
-			}
+		if slices.Contains(names[:n], name) {
+			return 0
 		}
 		names[n] = name
 		for i = end + 2; i < len(l) && l[i] != '"'; i++ {
