@@ -1446,7 +1446,7 @@ paths:
                             type: object
                             required: [name, lastSeen, backlogSeconds]
                             properties:
-                              name: {type: string, description: 'The name of its cluster or only node, or its address if it runs release 0.2.0.'}
+                              name: {type: string, description: 'The name of its cluster or only node.'}
                               lastSeen: {type: string, format: date-time}
                               until: {type: string, format: date-time, description: The time up to which it has the newest samples.}
                               lagSeconds: {type: number}
