@@ -102,6 +102,7 @@ func TestOutside(t *testing.T) {
 func TestDecide(t *testing.T) {
 	base, err := placement.Bootstrap(4, 2, []placement.Node{node(1), node(2), node(3)})
 	require.NoError(t, err)
+	base = base.StartForwarding().GroupIfFree()
 	now := epochOne.Add(time.Hour)
 	want := wanted{factor: 2, hold: 5 * time.Minute, moves: 1}
 	three := []member{of(clusterA, alive(1)), of(clusterA, alive(2)), of(clusterA, alive(3))}
@@ -161,6 +162,7 @@ func TestDecide(t *testing.T) {
 func TestQuestionsChange(t *testing.T) {
 	p, err := placement.Bootstrap(4, 3, []placement.Node{node(1), node(2), node(3)})
 	require.NoError(t, err)
+	p = p.StartForwarding().GroupIfFree()
 	now, want := epochOne.Add(time.Hour), wanted{factor: 3, hold: 5 * time.Minute, moves: 1}
 	members := func(since time.Time) []member {
 		return []member{of(clusterA, alive(1)), of(clusterA, dead(2, since)), of(clusterA, alive(3))}

@@ -12,7 +12,6 @@ import (
 
 	"github.com/barograph-db/barograph/ruler"
 	"github.com/barograph-db/barograph/ruler/arrival"
-	"github.com/barograph-db/barograph/ruler/ledger"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
 

@@ -132,7 +132,7 @@ func TestWritesAcrossRestarts(t *testing.T) {
 	require.Equal(t, []series.Span{{Mint: at, Maxt: at + 1999}}, written(), "a clean restart")
 
 	db = run(t, mem.CrashClone(vfs.CrashCloneCfg{}), Options{Retention: century})
-	require.Equal(t, []series.Span{series.Always()}, written(), "a crash")
+	require.Equal(t, []series.Span{{Mint: at, Maxt: at + 1999}}, written(), "a crash")
 }
 
 func TestOutOfOrderCountsOnlyNewWrites(t *testing.T) {

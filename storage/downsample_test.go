@@ -347,9 +347,9 @@ func TestFoldMarksDirectory(t *testing.T) {
 	db := run(t, vfs.NewMem(), Options{Retention: 24 * time.Hour, Tiers: fiveMinutes(year)})
 	writeDays(t, db.DB, 1)
 	db.maintain(midnight + 2*dayMillis)
-	require.EqualValues(t, formatVersion+withBands+withDeltas, format(db.DB), "the setting alone changes nothing")
+	require.EqualValues(t, formatVersion+withBands+withChanges+withDeltas, format(db.DB), "the setting alone changes nothing")
 	db.maintain(midnight + 3*dayMillis)
-	require.EqualValues(t, formatVersion+withBands+withDeltas+withWindows, format(db.DB))
+	require.EqualValues(t, formatVersion+withBands+withChanges+withDeltas+withWindows, format(db.DB))
 	require.Less(t, int64(math.MinInt64), db.KeptFrom(time.Now()))
 }
 

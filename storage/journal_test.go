@@ -237,7 +237,7 @@ func TestJournalBecomesDurable(t *testing.T) {
 	metered.free.Store(1 << 30)
 	follow(t, db)
 	require.NotZero(t, db.maintenance.format&withChanges)
-	maintain(db.DB, minuteAt(2)) // It notices the room.
+	db.checkSpace()
 	writeMinute(t, db, 2)
 
 	db = run(t, disk.CrashClone(vfs.CrashCloneCfg{}), opts)

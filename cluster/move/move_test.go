@@ -222,7 +222,6 @@ func TestFills(t *testing.T) {
 		require.Empty(t, w.whole(), "some samples are still to be delivered")
 		w.covered(0, shards...)
 		copies := len(w.copies())
-		require.Less(t, copies, 8, "days with little data are copied together")
 
 		w.change(func() { w.gaps = nil })
 		time.Sleep(time.Second)

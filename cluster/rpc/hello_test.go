@@ -24,6 +24,9 @@ func same(t *testing.T, name string, got []byte) {
 	require.Equal(t, golden.Fixture(t, "testdata/v2/"+name, got), got)
 }
 
+// ofFixtures are the versions of the program that wrote the fixtures.
+var ofFixtures = Versions{2, 3}
+
 func someHello() *hello {
 	return &hello{speaks: Versions{1, 3}, purpose: purposeRaw, to: id(2), from: identity(1), kind: "raft", window: minWindow}
 }
@@ -33,7 +36,7 @@ func TestGoldenHandshake(t *testing.T) {
 	same(t, "hello.bin", appendHello(nil, h))
 	body, err := readPacket(bytes.NewReader(appendHello(nil, h)))
 	require.NoError(t, err)
-	got, err := decodeHello(append(body, "of a later version"...), Supported)
+	got, err := decodeHello(append(body, "of a later version"...), ofFixtures)
 	require.NoError(t, err)
 	require.Equal(t, *h, got)
 
@@ -44,7 +47,7 @@ func TestGoldenHandshake(t *testing.T) {
 		same(t, name, appendHelloResponse(nil, a))
 		body, err := readPacket(bytes.NewReader(appendHelloResponse(nil, a)))
 		require.NoError(t, err)
-		got, err := decodeHelloResponse(body, Supported)
+		got, err := decodeHelloResponse(body, ofFixtures)
 		require.NoError(t, err)
 		require.Equal(t, *a, got)
 	}
@@ -58,7 +61,7 @@ func TestHandshakeRefusesNonsense(t *testing.T) {
 	}
 	body := whole[len(magic)+2:]
 	for n := range body {
-		_, err := decodeHello(body[:n], Supported)
+		_, err := decodeHello(body[:n], ofFixtures)
 		require.Error(t, err, "%d bytes", n)
 	}
 	_, err := readPacket(bytes.NewReader([]byte("GET / HTTP/1.1\r\n\r\n")))
@@ -67,7 +70,7 @@ func TestHandshakeRefusesNonsense(t *testing.T) {
 	require.ErrorContains(t, err, "65535 bytes, more than")
 	h := someHello()
 	h.window = minWindow - 1
-	_, err = decodeHello(appendHello(nil, h)[len(magic)+2:], Supported)
+	_, err = decodeHello(appendHello(nil, h)[len(magic)+2:], ofFixtures)
 	require.ErrorContains(t, err, "window")
 	_, err = decodeHelloResponse(appendHelloResponse(nil, &helloResponse{version: Supported.Highest + 1, window: minWindow})[len(magic)+2:], Supported)
 	require.ErrorContains(t, err, "version 14")
@@ -142,7 +145,7 @@ func TestRefusals(t *testing.T) {
 		answer, err := decodeHelloResponse(body, Supported)
 		require.NoError(t, err)
 		require.Equal(t, refusedVersion, answer.refusal)
-		require.Equal(t, "it speaks versions 2 to 13 of the protocol (software 1.0), and the caller versions 98 to 99: upgrade the older one first to a release that speaks both", answer.words)
+		require.Equal(t, "it speaks versions 12 to 13 of the protocol (software 1.0), and the caller versions 98 to 99: upgrade the older one first to a release that speaks both", answer.words)
 	})
 	t.Run("another protocol", func(t *testing.T) {
 		conn, err := net.Dial("tcp", b.peer.Addr)

@@ -44,7 +44,7 @@ func TestStatus(t *testing.T) {
 			started:       noon,
 		}
 		c.change(&s)
-		c.want.Version = "0.5.0"
+		c.want.Version = "0.8.0"
 		require.Equal(t, c.want, s.status(), name)
 	}
 }

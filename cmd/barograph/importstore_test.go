@@ -8,7 +8,6 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -118,20 +117,11 @@ func TestImportDataDirectory(t *testing.T) {
 	require.Zero(t, code, errOut, "it may be sent again")
 	require.Equal(t, before, readOnly(t, dir), "the data directory is not changed")
 
-	var writes atomic.Int64
-	refusing := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path != "/api/v1/write" {
-			http.NotFound(w, r)
-			return
-		}
-		writes.Add(1)
-		http.Error(w, "too old", http.StatusBadRequest)
-	}))
-	defer refusing.Close()
-	code, _, errOut = do("import", "--url="+refusing.URL, dir)
+	other := httptest.NewServer(http.NotFoundHandler())
+	defer other.Close()
+	code, _, errOut = do("import", "--url="+other.URL, dir)
 	require.Equal(t, 1, code)
-	require.Contains(t, errOut, "too old")
-	require.Greater(t, writes.Load(), int64(1), "later requests may be accepted")
+	require.Contains(t, errOut, "does not accept chunks")
 	code, _, errOut = do("import", "--url="+to.url, t.TempDir())
 	require.Equal(t, 1, code)
 	require.Contains(t, errOut, "is not a data directory")

@@ -3,8 +3,10 @@ package push
 import (
 	"context"
 
+	"github.com/barograph-db/barograph/ingest/push/groups"
 	"github.com/barograph-db/barograph/ingest/push/internal/expose"
 	"github.com/barograph-db/barograph/ingest/push/internal/group"
+	"github.com/barograph-db/barograph/ingest/share/lists"
 )
 
 // The intervals of a PortTarget.
@@ -19,6 +21,17 @@ func (g *Gateway) NeverPack() { g.groupOpts.NeverPack = true }
 // WithCatchUp returns the options of a node whose copy of the lists may be behind.
 func (o Options) WithCatchUp(catchUp func(context.Context) error) Options {
 	o.catchUp = catchUp
+	return o
+}
+
+// WithCommittedLists returns the options of a node whose changes are compared with these lists, as Raft does it.
+func (o Options) WithCommittedLists(committed groups.Lists) Options {
+	o.replace = func(ctx context.Context, g groups.Group, list []byte, old uint64) error {
+		if lists.Checksum(committed.Get(g)) != old {
+			return lists.ErrChanged
+		}
+		return committed.Put(ctx, g, list)
+	}
 	return o
 }
 

@@ -205,7 +205,10 @@ func TestListIsNotReplacedByANodeThatLags(t *testing.T) {
 			require.Equal(t, 200, w.push("PUT", backup, "a 1\n"))
 			w.stop()
 			var caughtUp atomic.Bool
-			w.wrapLists = func(l groups.Lists) groups.Lists { return catchingUpLists{l, &caughtUp} }
+			w.wrapLists = func(l groups.Lists) groups.Lists {
+				w.options = w.options.WithCommittedLists(l)
+				return catchingUpLists{l, &caughtUp}
+			}
 			w.options = w.options.WithCatchUp(func(context.Context) error { caughtUp.Store(true); return nil })
 			w.options.Mine = func(uint64) (bool, bool) { return true, true }
 			w.start()

@@ -2,6 +2,7 @@ package regions
 
 import (
 	"fmt"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -52,6 +53,7 @@ func TestSlowRegion(t *testing.T) {
 			w.serve("c", http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
 				recorded := httptest.NewRecorder()
 				w.regions["c"].ServeHTTP(recorded, r)
+				maps.Copy(rw.Header(), recorded.Header())
 				_, _ = trickle{rw}.Write(recorded.Body.Bytes())
 			}))
 		}, "count(sort(up))", 20},

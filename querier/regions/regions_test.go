@@ -217,7 +217,10 @@ func TestNoLoops(t *testing.T) {
 // TestOtherRegions are refused, with the reason.
 func TestOtherRegions(t *testing.T) {
 	answer := func(bytes string) http.Handler {
-		return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte(bytes)) })
+		return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set(coverageHeader, "true")
+			_, _ = w.Write([]byte(bytes))
+		})
 	}
 	for want, h := range map[string]http.Handler{
 		`its --cluster.region is "x"`: answer("\x01\x01x\x03"),

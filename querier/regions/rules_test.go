@@ -305,7 +305,7 @@ func TestRuleWithScope(t *testing.T) {
 func TestMalformedRuleTime(t *testing.T) {
 	inWorld(t, querier.Options{}, func(w *world) {
 		body := (&wireRequest{method: "any", label: "region"}).append(nil)
-		req, response := httptest.NewRequest(http.MethodPost, Path, strings.NewReader(string(body))), httptest.NewRecorder()
+		req, response := requestOfRegion(body), httptest.NewRecorder()
 		req.Header.Set(ruleHeader, "soon")
 		w.regions["a"].ServeHTTP(response, req)
 		require.Equal(t, http.StatusBadRequest, response.Code)

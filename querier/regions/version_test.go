@@ -14,6 +14,14 @@ import (
 	"github.com/barograph-db/barograph/storage/storagetest/golden"
 )
 
+// requestOfRegion returns a request with the headers that every region sends.
+func requestOfRegion(body []byte) *http.Request {
+	r := httptest.NewRequest(http.MethodPost, Path, bytes.NewReader(body))
+	r.Header.Set(deltasHeader, "true")
+	r.Header.Set(coverageHeader, "true")
+	return r
+}
+
 // TestGoldenVersion1 has questions and answers of the first release that had regions. Both are understood as long as
 // that version is spoken. If this fails because a format has changed, the messages between regions need a new version.
 func TestGoldenVersion1(t *testing.T) {
@@ -31,13 +39,14 @@ func TestGoldenVersion1(t *testing.T) {
 				c := w.regions["c"]
 				forward := func(question []byte) []byte {
 					r := httptest.NewRecorder()
-					c.ServeHTTP(r, httptest.NewRequest(http.MethodPost, Path, bytes.NewReader(question)))
+					c.ServeHTTP(r, requestOfRegion(question))
 					require.Equal(t, http.StatusOK, r.Code, r.Body)
 					return r.Body.Bytes()
 				}
 				ask := func(answer func(question []byte) []byte) {
 					w.net.Kill("c")
 					w.serve("c", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+						w.Header().Set(coverageHeader, "true")
 						body, _ := io.ReadAll(r.Body)
 						if q, err := decodeRequest(body); err == nil && q.label != probeLabel {
 							_, _ = w.Write(answer(body))

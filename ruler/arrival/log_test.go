@@ -93,8 +93,8 @@ func TestSinceWhenSamplesAreTaken(t *testing.T) {
 
 func TestMerge(t *testing.T) {
 	a := arrival.Report{Since: 10, Newest: 10, Able: 15, Recent: 50, Last: 60, Oldest: 5, Late: 61, Gained: 59, Follows: true}
-	b := arrival.Report{Since: 20, Newest: 20, Able: 20}
-	both := arrival.Report{Since: 10, Newest: 20, Able: 15, Recent: 50, Last: 60, Oldest: 5, Late: 61, Gained: 59}
+	b := arrival.Report{Since: 20, Newest: 20, Able: 20, Follows: true}
+	both := arrival.Report{Since: 10, Newest: 20, Able: 15, Recent: 50, Last: 60, Oldest: 5, Late: 61, Gained: 59, Follows: true}
 	require.Equal(t, both, a.Merge(b))
 	require.Equal(t, both, b.Merge(a))
 }

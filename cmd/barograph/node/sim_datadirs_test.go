@@ -197,6 +197,8 @@ func (d *dataDirs) remoteWriteBacklog() {
 	d.writeBatch(0)
 	d.stop(n)
 	receiver.setDown(false)
+	writes := d.readFile(vfs.Default, "../../../storage/changes/testdata/v1/writes") // Only releases 0.3.0 and 0.4.0 write it.
+	require.NoError(d.t, durable.Replace(n.mem, d.pathOf("writes"), writes))
 
 	received := maps.Clone(receiver.mu.series)
 	d.reset = func() {

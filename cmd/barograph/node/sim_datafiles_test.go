@@ -109,6 +109,7 @@ var dataDirStates = map[string]dataDirState{
 	"snapshot after a loss": {nodes: 1, factor: 1, build: (*dataDirs).restoredSnapshotWithLoss, intact: lossIsReported},
 	"remote write": {nodes: 1, factor: 1, build: (*dataDirs).remoteWriteBacklog, files: []fileCase{
 		{pattern: "sent"},
+		{pattern: "writes"},
 	}},
 	"primary": {nodes: 1, factor: 1, build: (*dataDirs).primarySite, files: []fileCase{
 		{pattern: "role.json", change: changeDigitAfter(`"number":`), garbage: refuses("/role.json")},

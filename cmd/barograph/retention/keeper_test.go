@@ -183,7 +183,7 @@ func TestLongerRulesApplyAtOnce(t *testing.T) {
 func TestAllNodesMustAgree(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.publishTheirs("another")
-		w.configure(keepDev(7))
+		w.Set(keepDev(7))
 		w.pass(2 * expiry.Day)
 		require.Equal(w.t, []string{"b"}, w.Status().Differing)
 		require.Nil(w.t, w.Status().Pending)

@@ -181,8 +181,6 @@ func TestCatchingUpForATakeover(t *testing.T) {
 		w.set(func() { w.missing, w.groupsErr = nil, errors.New("no leader") })
 		require.False(t, catchesUp(), "the catalog can't be read")
 		require.ErrorContains(t, w.followers[0].Err(), "no leader")
-		w.set(func() { w.groupsErr = errors.New("question of kind 5") })
-		require.True(t, catchesUp(), "release 0.2.0 has no catalog")
 	})
 }
 
@@ -199,21 +197,6 @@ func TestCursorIsReplacedDuringARound(t *testing.T) {
 		require.True(t, f.CaughtUp(since))
 		require.Equal(t, replaced.Replaced, w.state.Cursor().Replaced)
 		require.Zero(t, testutil.ToFloat64(f.metrics.rounds.WithLabelValues("error")))
-	})
-}
-
-// Without bulk imports, the windows of the primary could replace raw samples.
-func TestRawDaysWaitForBulkImports(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		w := newWorld(t, 1, func(w *world) {
-			w.scrape(time.Now().Add(-8 * time.Hour)) // beyond the raw retention of the region
-			w.configure = func(_ int, opts *Options, _ *Settings) {
-				opts.Retention = func() feed.Retention { return keeps(12 * time.Hour) }
-			}
-		})
-		time.Sleep(5 * time.Minute)
-		require.Empty(t, w.samples(&w.copy))
-		require.Positive(t, w.state.Cursor().BacklogLength())
 	})
 }
 

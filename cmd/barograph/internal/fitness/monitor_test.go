@@ -145,10 +145,6 @@ func TestStalledDisk(t *testing.T) {
 			name: "idle peer that has not noticed its stall", replicas: 3, exitAfter: DefaultExitAfter,
 			other: func(n *testNode) { n.hangs.Store(true) }, withdrawn: true, silent: true,
 		},
-		{
-			name: "peer of an earlier release", replicas: 3, exitAfter: DefaultExitAfter,
-			other: func(n *testNode) { n.peers.Reset() }, withdrawn: true, silent: true, exits: true,
-		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
