@@ -35,8 +35,15 @@ var releases = []struct {
 	version uint8
 	name    string
 }{
-	{2, "0.1.0"}, {6, "0.2.0"}, {7, "0.3.0"}, {8, "0.4.0"}, {Release050, "0.5.0"}, {10, "0.6.0"}, {Release070, "0.7.0"},
-	{Release080, "0.8.0"}, {Release090, "0.9.0"},
+	{2, "0.1.0"},
+	{6, "0.2.0"},
+	{7, "0.3.0"},
+	{8, "0.4.0"},
+	{Release050, "0.5.0"},
+	{10, "0.6.0"},
+	{Release070, "0.7.0"},
+	{Release080, "0.8.0"},
+	{Release090, "0.9.0"},
 }
 
 // Release returns the name of the first release that supports a version.
