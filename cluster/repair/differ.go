@@ -183,7 +183,7 @@ func differing(q DigestRequest, here, there []series.Digest) (empty, mixed []ser
 // only returns the digests of the shards that are in part, a question about the same time range.
 func only(q DigestRequest, digests []series.Digest, part DigestRequest) []series.Digest {
 	slots := q.slots()
-	var out []series.Digest
+	out := make([]series.Digest, 0, part.Shards.Len()*slots)
 	for i, s := range list(q.Shards) {
 		if first, _ := s.Fingerprints(q.Shards.Bits); part.Shards.Has(first) {
 			out = append(out, digests[i*slots:(i+1)*slots]...)

@@ -32,7 +32,7 @@ func TestFirstStartOnOldData(t *testing.T) {
 		operations["power cuts on "+release] = operation{3, 3, func(m *simulation) { m.loadFixture(commit).cutPowerAtEachOperation() }}
 		operations["full disks on "+release] = operation{3, 3, func(m *simulation) { m.loadFixture(commit).startOnFullDisks() }}
 	}
-	runOperations(t, operations)
+	runOperationsWithin(t, 6*simLimit, operations)
 }
 
 // oldData is a cluster on the data directories of a fixture of package e2e.
@@ -44,6 +44,9 @@ type oldData struct {
 
 // loadFixture fills the disks, and advances the clock to the time of the fixture.
 func (m *simulation) loadFixture(commit string) *oldData {
+	// Repair pauses in proportion to its work. Without any delay, most disk operations would record its progress through 100 years.
+	m.net.DelayAll(10*time.Millisecond, 10*time.Millisecond)
+
 	byName := map[string]*simNode{}
 	for i, name := range []string{"n1", "n2", "n3"} {
 		n := m.nodes[i]

@@ -20,6 +20,11 @@ type operation struct {
 
 // runOperations runs each scenario in a process of its own, or the one that -sim.scenario names.
 func runOperations(t *testing.T, operations map[string]operation) {
+	runOperationsWithin(t, simLimit, operations)
+}
+
+// runOperationsWithin is runOperations with another limit on the time of each scenario.
+func runOperationsWithin(t *testing.T, limit time.Duration, operations map[string]operation) {
 	if *simScenario != "" {
 		o := operations[*simScenario]
 		bubble.Test(t, func(t *testing.T) {
@@ -34,7 +39,7 @@ func runOperations(t *testing.T, operations map[string]operation) {
 	for name := range operations {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			apart(t, test, simLimit, "-sim.scenario="+name)
+			apart(t, test, limit, "-sim.scenario="+name)
 		})
 	}
 }
