@@ -66,8 +66,9 @@ func TestOldRegionIsRefused(t *testing.T) {
 	old := release05.build(t)
 	beside(t)
 	nodes, eu, us, standby := peerNodes{t, t.TempDir()}, loopback.Address(), loopback.Address(), loopback.Address()
-	nodes.start(old, "eu", eu, "eu", fmt.Sprintf("regions: [{name: us, urls: ['http://%s']}]", us))
+	// The old release reports only the first error of an outage, so it starts last.
 	nodes.start(binary, "us", us, "us", fmt.Sprintf("regions: [{name: eu, urls: ['http://%s']}]", eu))
+	nodes.start(old, "eu", eu, "eu", fmt.Sprintf("regions: [{name: us, urls: ['http://%s']}]", us))
 	write(t, eu, "m 1\n")
 	write(t, us, "m 2\n")
 
