@@ -45,7 +45,7 @@ func TestUpgradeOfAnOlderCluster(t *testing.T) {
 
 			r.attemptRollingUpgrade(r.nodes[0])
 			f.check(r)
-			r.attemptEmptyNode()
+			r.attemptEmptyNode(old != previous)
 			f.check(r)
 
 			for _, n := range r.nodes {
@@ -89,12 +89,16 @@ func (r *region) attemptRollingUpgrade(n *regionNode) {
 	r.ready(n)
 }
 
-// attemptEmptyNode adds a node of this release, and then starts it with the program of the others.
-func (r *region) attemptEmptyNode() {
+// attemptEmptyNode adds a node of this release, and then starts it with the program of the others. The manual says to delete
+// its files first if that is older than the previous release.
+func (r *region) attemptEmptyNode(deletesFiles bool) {
 	old, n := r.program, r.add()
 	r.program = binary
 	for range 2 { // A supervisor would restart it.
 		r.requireBothWays(r.refusal(n))
+	}
+	if deletesFiles {
+		require.NoError(r.t, os.RemoveAll(filepath.Join(r.dir, n.name)))
 	}
 
 	r.program = old
