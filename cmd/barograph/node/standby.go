@@ -103,6 +103,7 @@ func (s *stack) followerOptions() standby.Options {
 		Name: cmp.Or(s.cfg.Cluster.Name, s.cfg.Name), Groups: s.knownGroups,
 		Retention:   s.feedRetention,
 		RegexLimits: s.engine.RegexLimits(),
+		TooOld:      s.monitor.NoteOldPeer,
 	}
 	s.replication.Configure(&opts)
 	return opts

@@ -121,6 +121,9 @@ func (p *Peer) post(ctx context.Context, req remote.Request, count func(int) err
 	r, name, err := wire.NewReader(body)
 	if err == nil && resp.Header.Get(source.PagesHeader) == "" {
 		err = errors.New("that site " + protocol.TooOld)
+		if p.opts.TooOld != nil {
+			p.opts.TooOld("the site at " + resp.URL())
+		}
 	}
 	if err == nil && name != p.opts.Region {
 		err = fmt.Errorf("its --cluster.region is %q, and that of this standby is %q: a standby must have the name of its region", name, p.opts.Region)

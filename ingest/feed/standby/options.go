@@ -45,6 +45,8 @@ type Options struct {
 	Store feed.Store
 	// LossNoticed returns when this node last noticed that its site has lost samples, in ms, or 0. It may be nil.
 	LossNoticed func() int64
+	// TooOld is called with the description of a site that is refused because of its release. It may be nil.
+	TooOld func(peer string)
 	// Import stores the samples of some blocks as the region has stored them, on all nodes of the standby that are to have them.
 	Import func(ctx context.Context, of feed.TimeRange, blocks [][]byte) error
 	// Groups returns a catalog with the rule groups and pushed groups of the standby.
