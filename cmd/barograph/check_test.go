@@ -137,6 +137,33 @@ func TestCheckConfigLooksAtNamedFiles(t *testing.T) {
 	}
 }
 
+func TestCheckReadsSecretFiles(t *testing.T) {
+	const cause = "unmarked: the text has a NUL character, so it is probably UTF-16"
+	folder(t, map[string]string{"unmarked": "p\x00w\x00", "marked": "\xff\xfep\x00w\x00"})
+	for _, text := range []string{
+		"scrape_configs: [{job_name: a, basic_auth: {username: a, password_file: FILE}}]",
+		"scrape_configs: [{job_name: a, bearer_token_file: FILE}]",
+		"scrape_configs: [{job_name: a, http_headers: {X-Key: {files: [FILE]}}}]",
+		"scrape_configs: [{job_name: a, http_sd_configs: [{url: 'http://a', authorization: {credentials_file: FILE}}]}]",
+		"remote_write: [{url: 'http://a', oauth2: {client_id: a, token_url: 'http://a', client_secret_file: FILE}}]",
+		"barograph: {regions: [{name: eu, urls: ['http://a'], basic_auth: {username_file: FILE}}]}",
+	} {
+		require.NoError(t, os.WriteFile("c.yml", []byte(strings.Replace(text, "FILE", "marked", 1)), 0o600))
+		code, _, errOut := do("check", "config", "c.yml")
+		require.Zero(t, code, errOut)
+
+		require.NoError(t, os.WriteFile("c.yml", []byte(strings.Replace(text, "FILE", "unmarked", 1)), 0o600))
+		code, _, errOut = do("check", "config", "c.yml")
+		require.Equal(t, 1, code, text)
+		require.Contains(t, errOut, cause)
+	}
+
+	const routing = "route: {receiver: a}\nreceivers: [{name: a, webhook_configs: [{url_file: unmarked}]}]"
+	require.NoError(t, os.WriteFile("am.yml", []byte(routing), 0o600))
+	_, out, _ := do("check", "alertmanager", "am.yml")
+	require.Contains(t, out, cause)
+}
+
 func TestCheckAlertmanager(t *testing.T) {
 	const valid = "route: {receiver: a}\ntemplates: [none.tmpl]\nreceivers:\n- name: a\n  feishu_configs: [{url: 'http://localhost/hook'}]\n"
 	folder(t, map[string]string{"valid.yml": valid, "typo.yml": strings.Replace(valid, "feishu", "feishoo", 1)})

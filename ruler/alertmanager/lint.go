@@ -19,6 +19,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/barograph-db/barograph/ruler/alertmanager/state"
+	"github.com/barograph-db/barograph/storage/secretfile"
 )
 
 // templateText is a setting of an integration that is a template.
@@ -162,7 +163,7 @@ func (c *Config) checkTemplateNames(doc *yaml.Node) map[string]bool {
 // freeKeys are the mappings whose keys the user chooses.
 var freeKeys = []string{"route", "inhibit_rules", "labels", "details", "payload", "fields", "custom_fields", "attributes", "metadata", "headers"}
 
-// checkFiles warns of the files below a node that can't be opened. Relative paths start from dir, or else the working directory.
+// checkFiles warns of the files below a node that can't be opened, or are not text. Relative paths start from dir, or else the working directory.
 func (c *Config) checkFiles(n *yaml.Node, dir string) {
 	if n.Kind != yaml.MappingNode {
 		for _, child := range n.Content {
@@ -196,5 +197,8 @@ func (c *Config) checkFile(key string, path *yaml.Node, dir string) {
 	defer f.Close()
 	if info, err := f.Stat(); err == nil && (info.IsDir() || info.Mode().IsRegular() && info.Size() == 0) {
 		c.warn("line %d: %s: %s is empty, or a directory", path.Line, key, f.Name())
+	}
+	if err := secretfile.CheckFile(f.Name()); err != nil {
+		c.warn("line %d: %s: %v", path.Line, key, err)
 	}
 }

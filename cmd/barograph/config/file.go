@@ -376,7 +376,7 @@ func (f *File) CheckNamed() (warnings []string, err error) {
 	if f.noName {
 		errs = append(errs, errors.New("rule_files: an entry is empty"))
 	}
-	errs = append(errs, f.checkEmptyRetentionRules())
+	errs = append(errs, f.checkEmptyRetentionRules(), f.checkSecretFiles())
 	for _, m := range f.missing {
 		errs = append(errs, m.Err())
 	}
