@@ -63,5 +63,5 @@ func (c *Cluster) tooOld() error {
 		return nil
 	}
 	slices.Sort(older)
-	return upgrade.OldClusterError(strings.Join(older, ", "))
+	return upgrade.OldClusterError(strings.Join(older, ", "), isPlaced)
 }

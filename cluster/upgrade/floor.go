@@ -70,9 +70,13 @@ func (s Start) refusal(isMember bool) error {
 }
 
 // OldClusterError returns the error with which a new node exits, because the cluster of these nodes is below protocol.Oldest.
-func OldClusterError(names string) error {
+func OldClusterError(names string, isAdmitted bool) error {
+	remove := ""
+	if isAdmitted {
+		remove = ", or run `barograph cluster remove` for it, since they have admitted it"
+	}
 	return fmt.Errorf("this node is new, and the cluster of %s has not finalized an upgrade to release %s. Start this node with "+
-		"the release of the others. Then either upgrade all nodes to %[2]s and run `barograph cluster finalize` first, or stop all "+
-		"nodes and then start each with the environment variable %s=%s",
-		names, protocol.Release(protocol.Oldest), ConfirmVariable, protocol.Release(protocol.Current))
+		"the release of the others%s. Then either upgrade all nodes to %[2]s and run `barograph cluster finalize` first, or stop all "+
+		"nodes and then start each with the environment variable %[4]s=%s",
+		names, protocol.Release(protocol.Oldest), remove, ConfirmVariable, protocol.Release(protocol.Current))
 }

@@ -102,6 +102,7 @@ type Node struct {
 
 	tenure               upgrade.Tenure
 	afterUnmarkedRelease bool // No release from 0.5.0 on was the last to use the data directory.
+	hasOldData           bool // The data directory is from before protocol.Oldest, and this start converts it.
 	expectsFiles         bool // see hasWrittenFiles
 
 	cachedVersion protocol.Cached                   // at the start

@@ -316,7 +316,7 @@ func (s *stack) join(c *scope) error {
 	go func() {
 		err := m.run(running)
 		if running.Err() == nil {
-			c.fail(errors.Join(err, errors.New("the cluster service of this node stopped")))
+			c.fail(errors.Join(errors.New("the cluster service of this node stopped"), err))
 		}
 		done <- err
 	}()

@@ -35,6 +35,7 @@ func (n *Node) readVersion() (err error) {
 		return err
 	}
 
+	n.hasOldData = start.HasIdentity && n.cachedVersion.Version != start.Saved.Version
 	n.tenure = upgrade.ReadTenure(fs, fs.PathJoin(dir, tenureFile), n.cfg.release())
 	n.afterUnmarkedRelease = upgrade.ReadTenure(fs, fs.PathJoin(dir, markerFile), n.marker().Protocol).FirstStart
 	return nil
@@ -45,6 +46,10 @@ func (n *Node) readVersion() (err error) {
 func (n *Node) saveRaisedVersion() error {
 	if n.cachedVersion.Former == nil {
 		return nil
+	}
+	if n.hasOldData {
+		n.logger.Warn("Converting the data directory of an old release, which can't open it afterwards",
+			"oldest_release", protocol.Release(protocol.Oldest))
 	}
 	if err := n.cachedVersion.Save(n.cfg.disk, n.cfg.Storage.Path); err != nil {
 		return fmt.Errorf("record the version of the data directory: %w", err)

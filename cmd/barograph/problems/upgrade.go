@@ -11,9 +11,10 @@ func (l *list) upgrade() {
 		return
 	}
 
-	p := Problem{ID: upgradeNotFinalized, Text: u.String(), Mend: "To roll back, restart each node with the old binary."}
+	rollBack := "To roll back, restart each node with the binary of " + u.Version
+	p := Problem{ID: upgradeNotFinalized, Text: u.String(), Mend: rollBack + "."}
 	if len(u.RollbackSteps) > 0 {
-		p.Mend = "To roll back, restart each node with the old binary, but change its settings first. " + strings.Join(u.RollbackSteps, " ")
+		p.Mend = rollBack + ", but change its settings first. " + strings.Join(u.RollbackSteps, " ")
 	}
 	if len(u.WaitingFor) == 0 {
 		p.Mend += l.throughAdmin(" To keep this release for good, finalize the upgrade")
