@@ -15,6 +15,7 @@ import (
 
 	"github.com/barograph-db/barograph/ruler/alertmanager/robot"
 	"github.com/barograph-db/barograph/ruler/alertmanager/state"
+	"github.com/barograph-db/barograph/storage/secretfile"
 	"github.com/barograph-db/barograph/storage/yamlfile"
 )
 
@@ -54,7 +55,7 @@ func (c *Config) buildRobots(list integrationList, logger *slog.Logger, opts []c
 		e.URLFile, e.SecretFile = commonconfig.JoinDir(dir, e.URLFile), commonconfig.JoinDir(dir, e.SecretFile)
 		e.HTTPConfig.SetDirectory(dir)
 		n := &robotNotifier{config: e, owner: c, receiver: receiver, logger: logger.With("receiver", receiver)}
-		client, err := commonconfig.NewClientFromConfig(*cmp.Or(e.HTTPConfig, c.file.Global.HTTPConfig), list.kind, opts...)
+		client, err := secretfile.NewClient(*cmp.Or(e.HTTPConfig, c.file.Global.HTTPConfig), list.kind, opts...)
 		if err == nil {
 			n.robot, err = robot.New(robot.Kind(list.kind), e, client, &c.shared.limiter)
 		}

@@ -41,7 +41,7 @@ func readHeaders(h *config.Headers) (_ *config.Headers, paths []string, _ error)
 	return &config.Headers{Headers: all}, paths, nil
 }
 
-// headerTransport adds http_headers to requests. The library has no secret references for them.
+// headerTransport adds http_headers to requests. The library has no secret references for them, and lets them follow any redirect.
 type headerTransport struct {
 	headers *config.Headers
 	next    http.RoundTripper
@@ -49,6 +49,10 @@ type headerTransport struct {
 
 // RoundTrip implements http.RoundTripper.
 func (t *headerTransport) RoundTrip(req *http.Request) (*http.Response, error) {
+	if HasLeftHost(req) {
+		return t.next.RoundTrip(req)
+	}
+
 	headers, _, err := readHeaders(t.headers)
 	if err != nil {
 		if req.Body != nil {

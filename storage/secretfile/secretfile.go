@@ -26,11 +26,9 @@ func NewClient(c config.HTTPClientConfig, name string, opts ...config.HTTPClient
 		opts = append(slices.Clip(opts), config.WithSecretManager(files))
 	}
 	headers := c.HTTPHeaders
-	if hasFiles(headers) {
-		c.HTTPHeaders = &config.Headers{} // Not nil, so that the library still removes sensitive headers from redirects.
-	}
+	c.HTTPHeaders = nil
 	client, err := config.NewClientFromConfig(c, name, opts...)
-	if err == nil && hasFiles(headers) {
+	if err == nil && headers != nil {
 		client.Transport = &headerTransport{headers: headers, next: client.Transport}
 	}
 	return client, err

@@ -91,6 +91,11 @@ func New(c *Config, opts Options) (*Client, error) {
 		if !c.entry.HTTPClient.FollowRedirects || req.Method != http.MethodPost || len(via) >= maxRedirects {
 			return http.ErrUseLastResponse
 		}
+		if secretfile.HasLeftHost(req) {
+			for name := range c.entry.Headers {
+				req.Header.Del(name)
+			}
+		}
 		return nil
 	}
 	client := &Client{config: c, opts: opts, http: hc, header: requestHeader(c), encoders: newEncoders(), backoff: backoff.Policy{

@@ -280,3 +280,19 @@ func TestDialRandomAddress(t *testing.T) {
 	_, _ = dial(t.Context(), "tcp", "other:80")
 	require.Equal(t, map[string]bool{"127.0.0.2:80": true, "[::1]:80": true, "other:80": true}, dialed)
 }
+
+func TestHeadersStayWithTheirHost(t *testing.T) {
+	const keys = "url: http://first/write\nheaders: {X-Plain: a}\nhttp_headers: {X-Secret: {secrets: [b]}}\nauthorization: {credentials: c}"
+	redirectTo := func(url string) http.HandlerFunc { return respond(http.StatusTemporaryRedirect, "", "Location", url) }
+	r := newReceiver(t, redirectTo("http://first:81/moved"), redirectTo("http://other/write"), redirectTo("http://first/admin"), accept)
+	c := r.client(t, configOf(t, keys, ""), Options{})
+	_, err := c.Send(t.Context(), slices.Values(threeSamples(c)))
+	require.NoError(t, err)
+
+	var sent []string
+	for _, req := range r.all() {
+		require.Equal(t, "snappy", req.Header.Get("Content-Encoding"))
+		sent = append(sent, req.Header.Get("X-Plain")+req.Header.Get("X-Secret")+req.Header.Get("Authorization"))
+	}
+	require.Equal(t, []string{"abBearer c", "abBearer c", "", ""}, sent)
+}

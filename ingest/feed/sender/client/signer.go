@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/common/config"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/barograph-db/barograph/storage/secretfile"
 	"github.com/barograph-db/barograph/storage/yamlfile"
 )
 
@@ -80,6 +81,10 @@ func newSigningTransport(s signer, next http.RoundTripper) *signingTransport {
 
 // RoundTrip implements http.RoundTripper.
 func (t *signingTransport) RoundTrip(req *http.Request) (*http.Response, error) {
+	if secretfile.HasLeftHost(req) {
+		return t.next.RoundTrip(req)
+	}
+
 	if t.signed.Load() == nil {
 		if err := t.setUp(req.Context()); err != nil {
 			if req.Body != nil {

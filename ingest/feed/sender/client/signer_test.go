@@ -30,12 +30,13 @@ func TestSigV4(t *testing.T) {
 	t.Setenv("AWS_CONFIG_FILE", filepath.Join(t.TempDir(), "none"))
 	t.Setenv("AWS_SHARED_CREDENTIALS_FILE", filepath.Join(t.TempDir(), "none"))
 
-	r := newReceiver(t, respond(http.StatusNoContent, ""))
+	r := newReceiver(t, respond(http.StatusTemporaryRedirect, "", "Location", "http://other/write"), respond(http.StatusNoContent, ""))
 	c := r.client(t, configOf(t, "sigv4: {region: eu-west-1, access_key: example, secret_key: secret}", ""), Options{})
 	_, err := c.Send(t.Context(), slices.Values(threeSamples(c)))
 	require.NoError(t, err)
 	require.Regexp(t, `^AWS4-HMAC-SHA256 Credential=example/\d{8}/eu-west-1/aps/aws4_request, `, r.all()[0].Header.Get("Authorization"))
 	require.Len(t, decodeV1(t, r.all()[0].body).Timeseries, 1)
+	require.Empty(t, r.all()[1].Header.Get("Authorization"), "another host")
 }
 
 func TestGoogleIAM(t *testing.T) {
