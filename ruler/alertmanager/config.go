@@ -237,6 +237,9 @@ func (c *Config) parseTemplates(opts *Options) (err error) {
 	if err != nil {
 		return err
 	}
+	if err := escapeChatTemplates(c.textTemplates); err != nil {
+		return err
+	}
 	base := *opts.ExternalURL
 	base.Path, base.RawPath = strings.TrimRight(base.Path, "/"), ""
 	c.templates.ExternalURL = &base

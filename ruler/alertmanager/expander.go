@@ -33,21 +33,7 @@ func newExpander(templates *texttemplate.Template, data *template.Data) *expande
 		}
 		return safe
 	}
-	escapeSets := func(sets ...*template.KV) {
-		for _, set := range sets {
-			safe := make(template.KV, len(*set))
-			for name, value := range *set {
-				safe[escape(name)] = escape(value)
-			}
-			*set = safe
-		}
-	}
-	escapeSets(&data.GroupLabels, &data.CommonLabels, &data.CommonAnnotations, &data.RouteLabels)
-	for i := range data.Alerts {
-		a := &data.Alerts[i]
-		escapeSets(&a.Labels, &a.Annotations)
-		a.GeneratorURL = escape(a.GeneratorURL)
-	}
+	escapeTexts(data, escape)
 
 	return &expander{templates: templates, data: data, unescaper: sync.OnceValue(func() *strings.Replacer {
 		// A template may have put a text into a longer one, and one text may begin with another.
