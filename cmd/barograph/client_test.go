@@ -52,7 +52,7 @@ func TestQueryInstant(t *testing.T) {
 		"up      x\\ty           1970-01-01T00:16:40.5Z  NaN\n",
 		out)
 
-	_, out, _ = do("query", "instant", "--url="+url, "--format=csv", "up")
+	_, out, _ = do("query", "instant", "--url="+url, "--format=csv-raw", "up")
 	require.Equal(t, "metric,instance,job,time,value\nup,,a,1970-01-01T00:16:40.5Z,1\nup,x\ty,,1970-01-01T00:16:40.5Z,NaN\n", out)
 
 	_, out, _ = do("query", "instant", "--url="+url, "--format=json", "up")

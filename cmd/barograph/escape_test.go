@@ -8,6 +8,8 @@ import (
 	"unicode"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/printable"
 )
 
 func TestEscape(t *testing.T) {
@@ -32,7 +34,7 @@ func TestEscapedJSON(t *testing.T) {
 	for r := range rune(0x11000) {
 		all.WriteRune(r)
 	}
-	require.NoError(t, printJSON(escapingWriter{&printed}, all.String()))
+	require.NoError(t, printJSON(printable.Writer{To: &printed}, all.String()))
 	require.False(t, strings.ContainsFunc(printed.String(), controlsTerminal))
 	var got string
 	require.NoError(t, json.Unmarshal([]byte(printed.String()), &got))
@@ -43,7 +45,7 @@ func controlsTerminal(r rune) bool {
 	return r != '\n' && unicode.In(r, unicode.Cc, unicode.Bidi_Control)
 }
 
-// Tables, notes and errors are escaped. CSV that goes to a file or a pipe has the exact values.
+// Tables, notes and errors are escaped. Raw CSV that goes to a file or a pipe has the exact values.
 func TestCommandsEscape(t *testing.T) {
 	const inJSON, raw, escaped = `a\u001b]0;b\u0007\u202ec`, "a\x1b]0;b\a\u202ec", `a\x1b]0;b\x07\u202ec`
 	result := answering(t, http.StatusOK, `{"status":"success","warnings":["`+inJSON+`\nforged"],"data":{"resultType":"vector",`+
@@ -62,7 +64,7 @@ func TestCommandsEscape(t *testing.T) {
 		require.False(t, strings.ContainsFunc(out+errOut, controlsTerminal), "%q: %q", args, out+errOut)
 		require.Contains(t, out+errOut, `a\x1b]0;b`, "%q", args)
 	}
-	_, out, errOut := do("query", "instant", "--url="+result, "--format=csv", "m")
+	_, out, errOut := do("query", "instant", "--url="+result, "--format=csv-raw", "m")
 	require.Contains(t, out, raw)
 	require.Equal(t, "barograph: warning: "+escaped+`\nforged`+"\n", errOut)
 }

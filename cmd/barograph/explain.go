@@ -68,7 +68,7 @@ func (c *explainedClient) print(s streams, v model.Value, format string) error {
 		return err
 	}
 	to := s.out
-	if format == "csv" {
+	if format == csvFormat || format == rawCSVFormat {
 		to = s.err
 	}
 	_, err := fmt.Fprintf(to, "\n%s", c.explanation)

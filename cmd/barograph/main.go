@@ -14,6 +14,7 @@ import (
 	_ "github.com/barograph-db/barograph/cmd/barograph/hangup" // ignores SIGHUP until serve handles it
 	"github.com/barograph-db/barograph/cmd/barograph/promflags"
 	"github.com/barograph-db/barograph/cmd/internal/buildversion"
+	"github.com/barograph-db/barograph/storage/printable"
 )
 
 func main() {
@@ -24,7 +25,7 @@ func main() {
 	os.Exit(run(os.Args[1:], streams{out: os.Stdout, err: os.Stderr}))
 }
 
-// streams are where a command writes. run wraps them in an escapingWriter.
+// streams are where a command writes. run makes them escape everything, so that no command can forget to.
 type streams struct {
 	out, err io.Writer
 	// prometheus is the command line if it has Prometheus' form. serve takes its retention, and logs the flags that are ignored.
@@ -67,7 +68,7 @@ func newApp(s streams) (*kingpin.Application, []command) {
 // run parses the command line, runs its command and returns the exit code: 1 if the command fails, 2 if the command
 // line is wrong.
 func run(args []string, s streams) int {
-	s = streams{out: escapingWriter{s.out}, err: escapingWriter{s.err}}
+	s = streams{out: printable.Writer{To: s.out}, err: printable.Writer{To: s.err}}
 	if slices.Equal(args, []string{"--version"}) { // Other servers have this flag. A real flag would be accepted by every command.
 		args = []string{"version"}
 	}

@@ -33,7 +33,8 @@ type queryParams struct {
 
 func (q *queryParams) register(clause *kingpin.CmdClause) {
 	q.target.register(clause)
-	clause.Flag("format", "Output format: table, json or csv.").Default("table").EnumVar(&q.format, "table", "json", "csv")
+	clause.Flag("format", "Output format: table, json, csv for spreadsheets, or csv-raw with the exact texts for scripts.").
+		Default("table").EnumVar(&q.format, "table", "json", csvFormat, rawCSVFormat)
 	clause.Flag("explain", "Also show how the query was executed: the engine, the data that each node read, and the time taken.").BoolVar(&q.explain)
 	clause.Flag("plan", "Show the query plan instead of running the query: what would evaluate each part, on which nodes, and the fallbacks.").BoolVar(&q.plan)
 	clause.Flag("timeout", "Query timeout.").Default("2m").DurationVar(&q.timeout)

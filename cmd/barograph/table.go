@@ -1,8 +1,6 @@
 package main
 
 import (
-	"bytes"
-	"encoding/csv"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -29,13 +27,14 @@ func printValue(w io.Writer, v model.Value, format string) error {
 		_, err := fmt.Fprintln(w, "The result is empty.")
 		return err
 	}
-	if format == "csv" {
-		var text bytes.Buffer
-		if err := csv.NewWriter(&text).WriteAll(rows); err != nil {
-			return err
-		}
-		return writeData(w, text.Bytes())
+	switch format {
+	case csvFormat:
+		protectTexts(rows, v.Type() == model.ValString)
+		return printCSV(w, rows)
+	case rawCSVFormat:
+		return printCSV(w, rows)
 	}
+
 	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	for i, row := range rows {
 		if i == 0 {

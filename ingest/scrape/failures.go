@@ -7,6 +7,8 @@ import (
 	"os"
 
 	"github.com/prometheus/common/promslog"
+
+	"github.com/barograph-db/barograph/storage/printable"
 )
 
 // failureLogs are the open files of scrape_failure_log_file. A reload reopens them, so that they can be rotated.
@@ -32,7 +34,7 @@ func openFailureLogs(paths map[string]bool) (failureLogs, error) {
 		}
 		format := promslog.NewFormat()
 		_ = format.Set("json")
-		logs[path] = &failureLog{f, promslog.New(&promslog.Config{Format: format, Writer: f})}
+		logs[path] = &failureLog{f, promslog.New(&promslog.Config{Format: format, Writer: printable.Writer{To: f}})}
 	}
 	return logs, errors.Join(errs...)
 }

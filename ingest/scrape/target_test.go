@@ -177,6 +177,17 @@ func TestFailureLog(t *testing.T) {
 	})
 }
 
+func TestFailureLogHasNoControlCharacters(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "failures.json")
+	logs, err := openFailureLogs(map[string]bool{path: true})
+	require.NoError(t, err)
+	logs[path].Error("a\u009b31m\u202eb")
+	require.NoError(t, logs.close())
+	text, err := os.ReadFile(path)
+	require.NoError(t, err)
+	require.Contains(t, string(text), `"msg":"a\u009b31m\u202eb"`)
+}
+
 // A target scraped by another node is skipped, and its series do not end at a handover.
 func TestMine(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/prometheus/util/stats"
 
 	"github.com/barograph-db/barograph/storage/excerpt"
+	"github.com/barograph-db/barograph/storage/printable"
 	"github.com/barograph-db/barograph/storage/scope"
 )
 
@@ -101,7 +102,7 @@ func encode(ctx context.Context, q Query, now time.Time) ([]byte, error) {
 		l.User, l.Tenant = u.Name, u.Tenant
 	}
 	var b bytes.Buffer
-	enc := json.NewEncoder(&b)
+	enc := json.NewEncoder(printable.Writer{To: &b})
 	enc.SetEscapeHTML(false) // Comparisons stay readable.
 	err := enc.Encode(l)
 	return b.Bytes(), err

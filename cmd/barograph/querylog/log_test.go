@@ -56,6 +56,12 @@ func TestLine(t *testing.T) {
 	require.Len(t, l.Params.Query, maxQueryBytes+len("…"))
 }
 
+func TestLineHasNoControlCharacters(t *testing.T) {
+	text, err := encode(t.Context(), Query{Text: "a\u009b31m\u202eb"}, time.Now())
+	require.NoError(t, err)
+	require.Contains(t, string(text), `"query":"a\u009b31m\u202eb"`)
+}
+
 // run runs a log until the returned function is called.
 func run(t *testing.T, l *Log) (stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
