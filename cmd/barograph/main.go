@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"slices"
+	"syscall"
 	_ "time/tzdata" // The image has no zone files, and alertmanager.yml, templates and TZ can name a time zone.
 
 	"github.com/alecthomas/kingpin/v2"
@@ -21,8 +22,15 @@ func main() {
 	if len(os.Args) > 1 && (os.Args[1] == "serve" || promflags.Recognize(os.Args[1:])) {
 		slacken()
 	}
+	keepFilesPrivate()
 	buildversion.Set()
 	os.Exit(run(os.Args[1:], streams{out: os.Stdout, err: os.Stderr}))
+}
+
+// keepFilesPrivate adds the rights of other users to the umask, which also covers the files that libraries create.
+func keepFilesPrivate() {
+	const others = 0o007
+	syscall.Umask(syscall.Umask(others) | others)
 }
 
 // streams are where a command writes. run makes them escape everything, so that no command can forget to.
