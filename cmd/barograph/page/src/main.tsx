@@ -3,7 +3,7 @@ import './app/style.css'
 import './ui/ui.css'
 import { render } from 'preact'
 import { useEffect } from 'preact/hooks'
-import { escape, escapeRendered } from './app/escape'
+import { escapeRendered, escape as escapeText } from './app/escape'
 import { Header } from './app/header'
 import { followLinks, go, usePlace } from './app/place'
 import { theme, useSetting } from './app/settings'
@@ -23,7 +23,7 @@ function App() {
   useEffect(() => {
     const { site } = user
     const name = site && `${site.cluster || site.node}${site.standby ? ' (standby)' : ''}${site.secondary ? ' (secondary)' : ''}`
-    document.title = escape([page?.title ?? 'Not found', name, 'Barograph'].filter(Boolean).join(' · '))
+    document.title = escapeText([page?.title ?? 'Not found', name, 'Barograph'].filter(Boolean).join(' · '))
   }, [page])
   return (
     <>

@@ -1,6 +1,6 @@
 import { useCallback, useEffect, useMemo, useState } from 'preact/hooks'
 import { type Asked, Refusal, useAsk } from '../app/api'
-import { escape } from '../app/escape'
+import { escape as escapeText } from '../app/escape'
 import { go, hrefTo } from '../app/place'
 import { TimePicker } from '../time/picker'
 import type { Range } from '../time/times'
@@ -48,7 +48,7 @@ function Board({ uid, params, dashboard, listing }: { uid: string; params: URLSe
   const title = listing?.dashboards.find((d) => d.uid === uid)?.title ?? (dashboard.title || uid)
   useEffect(() => {
     const before = document.title
-    const own = `${escape(title)} · ${before}`
+    const own = `${escapeText(title)} · ${before}`
     document.title = own
     return () => {
       if (document.title === own) document.title = before
