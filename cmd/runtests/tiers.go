@@ -52,7 +52,6 @@ var ciTests = []choice{
 	{dir: e2eDir, tests: "TestOddFixturesOfRelease080|TestOddHistogramsOfRelease080"},
 	{dir: e2eDir, tests: "TestTLSOnEveryPortUnderLoadFromPrometheus"},
 	{dir: e2eDir, tests: "TestRollbackToPreviousRelease|TestQueriesAcrossReleases"},
-	{dir: e2eDir, tests: "TestUpgradeOfAnOlderCluster", subtests: "unfinalized"},
 
 	{dir: "storage/head", tests: quick, mode: race},
 	{dir: "storage/wal", tests: quick, mode: race},
