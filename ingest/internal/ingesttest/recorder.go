@@ -2,6 +2,7 @@ package ingesttest
 
 import (
 	"context"
+	"slices"
 
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/storage/storagetest/reuse"
@@ -13,7 +14,14 @@ type Recorder struct{ batches []string }
 // Append implements ingest.Appender.
 func (r *Recorder) Append(_ context.Context, b *ingest.Batch) (ingest.Result, error) {
 	recorded := *b
-	recorded.Source, recorded.Runs = nil, nil
+	recorded.Source, recorded.Runs, recorded.Metadata = nil, nil, nil
+
+	// Whether metadata is repeated depends on which random hashes share a slot of ingest.Seen.
+	for _, m := range b.Metadata {
+		if !slices.Contains(recorded.Metadata, m) {
+			recorded.Metadata = append(recorded.Metadata, m)
+		}
+	}
 
 	// Keys are hashes with a random seed. What matters of them is which runs have the same.
 	numbers := map[ingest.Key]uint64{}
