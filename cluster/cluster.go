@@ -55,6 +55,7 @@ type Cluster struct {
 	recovers   atomic.Bool                // the Raft group will be replaced at the next start
 	health     atomic.Pointer[NodeHealth] // last published
 	distrusted atomic.Pointer[[]Distrust]
+	guarded    atomic.Pointer[Guarded]
 	// isNew is set if the data directory had no placement at the start, and awaitsVoters while Wait then waits for the voters.
 	isNew           bool
 	knowsVersion    bool // The data directory shows that the cluster has at least protocol.Oldest.
@@ -104,7 +105,7 @@ func New(opts Options) (*Cluster, error) {
 	if opts.Trust != nil {
 		keys = opts.Trust.GossipKeys()
 		if opts.Trust.TLS() {
-			calls.ServerTLS, calls.ClientTLS = opts.Trust.ServerTLS, opts.Trust.ClientTLS
+			calls.ServerTLS, calls.ClientTLS, calls.Trusted = opts.Trust.ServerTLS, opts.Trust.ClientTLS, opts.Trust.Trusted
 		}
 	}
 	var err error

@@ -57,7 +57,7 @@ type Options struct {
 	// machine's addresses if that is empty.
 	AdvertiseHost string
 
-	// Trust has the certificates and gossip keys; nil means no encryption. New gossip keys need a call of ReloadKeys.
+	// Trust has the cluster keys, or certificates and gossip keys; nil means no encryption. New gossip keys need a call of ReloadKeys.
 	Trust *trust.Store
 
 	// Shards is the number of shards of a new cluster, a power of two; default 256.

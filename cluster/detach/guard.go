@@ -26,7 +26,7 @@ const (
 type record struct {
 	Cluster    string `json:"cluster"`
 	CertFile   string `json:"tls_cert_file,omitempty"`
-	KeyFile    string `json:"tls_key_file,omitempty"`
+	KeyFile    string `json:"tls_key_file,omitempty"` // without CertFile, the cluster key
 	CAFile     string `json:"tls_ca_file,omitempty"`
 	ServerName string `json:"tls_server_name,omitempty"`
 	// Detached is set once the node has run standalone, and Unconfirmed while that may be a mistake.
@@ -130,7 +130,11 @@ func (g *Guard) rpcOptions(network rpc.Network) rpc.Options {
 	if network == nil {
 		opts.Network = rpc.TCP{}
 	}
-	store, err := trust.Open(trust.Options{CertFile: r.CertFile, KeyFile: r.KeyFile, CAFile: r.CAFile, ServerName: r.ServerName})
+	files := trust.Options{CertFile: r.CertFile, KeyFile: r.KeyFile, CAFile: r.CAFile, ServerName: r.ServerName}
+	if r.CertFile == "" {
+		files = trust.Options{ClusterKeyFile: r.KeyFile}
+	}
+	store, err := trust.Open(files)
 	if err == nil && store.TLS() {
 		opts.ServerTLS, opts.ClientTLS = store.ServerTLS, store.ClientTLS
 	}
@@ -140,8 +144,8 @@ func (g *Guard) rpcOptions(network rpc.Network) rpc.Options {
 // Attach saves the flags of a member. If the node IsDetached, the caller must first have recorded gaps for its peers.
 func (g *Guard) Attach(name string, tls trust.Options) error {
 	g.current = record{
-		Cluster:  name,
-		CertFile: absolute(tls.CertFile), KeyFile: absolute(tls.KeyFile), CAFile: absolute(tls.CAFile), ServerName: tls.ServerName,
+		Cluster: name, KeyFile: absolute(cmp.Or(tls.KeyFile, tls.ClusterKeyFile)),
+		CertFile: absolute(tls.CertFile), CAFile: absolute(tls.CAFile), ServerName: tls.ServerName,
 	}
 	return g.Save()
 }

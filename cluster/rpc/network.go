@@ -38,7 +38,8 @@ type conn struct {
 	reads          atomic.Uint64 // number of successful reads
 	received, sent prometheus.Counter
 	closed         atomic.Bool
-	onClose        func() // may be nil
+	onClose        func()                      // may be nil
+	unwatch        atomic.Pointer[func() bool] // see closeWhenRetired
 }
 
 func (c *conn) Read(b []byte) (int, error) {
@@ -61,6 +62,9 @@ func (c *conn) Close() error {
 		return nil
 	}
 	err := c.raw.Close()
+	if unwatch := c.unwatch.Load(); unwatch != nil {
+		(*unwatch)()
+	}
 	if c.onClose != nil {
 		c.onClose()
 	}

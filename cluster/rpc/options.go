@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -21,6 +22,9 @@ type Options struct {
 	// ServerTLS and ClientTLS return the TLS configuration for the next accepted or dialled connection. Set both, or
 	// neither for connections without TLS.
 	ServerTLS, ClientTLS func() *tls.Config
+	// Trusted returns a context that ends when the peer of a TLS connection is no longer trusted. The connection is then closed
+	// within retireTime. It may be nil.
+	Trusted func(tls.ConnectionState) context.Context
 
 	// MaxStreams is the maximum number of streams per connection; default 1024. Multiplied by the window of the class,
 	// it limits the memory that a peer can use.

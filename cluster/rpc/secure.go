@@ -7,8 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net"
 	"os"
+	"time"
 )
 
 // If only one of two nodes uses TLS, both should report exactly that. The first byte of the caller tells it: it is 22
@@ -20,8 +22,8 @@ import (
 const tlsHandshake = 22
 
 const (
-	wordsSecured = "it takes only connections secured by TLS, and the caller's is not: give all nodes of the cluster certificates, or none"
-	wordsPlain   = "its connections are not secured by TLS, and the caller's is: give all nodes of the cluster certificates, or none"
+	wordsSecured = "it takes only connections secured by TLS, and the caller's is not: give all nodes of the cluster the same key, or all of them certificates"
+	wordsPlain   = "its connections are not secured by TLS, and the caller's is: give all nodes of the cluster the same key, or all of them certificates"
 )
 
 // peeked is a connection whose first bytes were read already; Read returns them again.
@@ -57,8 +59,7 @@ func (t *Transport) secureServer(ctx context.Context, c *conn) (refusal, error) 
 		return refusedTLS, nil
 	}
 	over := tls.Server(rest, t.opts.ServerTLS())
-	c.Conn = over
-	return welcome, t.secured(accepting, over.HandshakeContext(ctx))
+	return welcome, t.handshake(ctx, c, accepting, over)
 }
 
 // skipRecord reads the first TLS record of a caller. If a connection is closed while it has unread data, the caller may
@@ -78,8 +79,34 @@ func (t *Transport) secureClient(ctx context.Context, c *conn) error {
 		return nil
 	}
 	over := tls.Client(c.raw, t.opts.ClientTLS())
+	return t.handshake(ctx, c, dialling, over)
+}
+
+// handshake makes a connection use TLS.
+func (t *Transport) handshake(ctx context.Context, c *conn, s side, over *tls.Conn) error {
 	c.Conn = over
-	return t.secured(dialling, over.HandshakeContext(ctx))
+	if err := over.HandshakeContext(ctx); err != nil {
+		return t.secured(s, err)
+	}
+	if t.opts.Trusted != nil {
+		c.closeWhenRetired(t.opts.Trusted(over.ConnectionState()))
+	}
+	return nil
+}
+
+// retireTime is the time over which the connections of a retired key are closed. Most of them lead to nodes that have the new key
+// by now, and if they all ended at once, the writes in flight would miss their quorum.
+const retireTime = 3 * time.Second
+
+// closeWhenRetired closes the connection soon after its peer's trust has ended.
+func (c *conn) closeWhenRetired(trusted context.Context) {
+	unwatch := context.AfterFunc(trusted, func() {
+		time.AfterFunc(rand.N(retireTime), func() { _ = c.Close() })
+	})
+	c.unwatch.Store(&unwatch)
+	if c.closed.Load() {
+		unwatch()
+	}
 }
 
 // distrusted explains an error that says that the other node does not trust this one.
@@ -89,7 +116,7 @@ func (t *Transport) distrusted(s side, err error) error {
 		return err
 	}
 	t.metrics.refused(s, refusedTLS)
-	return errorf(refusedTLS.code(), "it does not trust this node's certificate: it says %q", op.Err)
+	return errorf(refusedTLS.code(), "it does not trust this node's certificate or cluster key: it says %q", op.Err)
 }
 
 // secured explains an error of a TLS handshake, unless the connection was lost.
@@ -99,8 +126,6 @@ func (t *Transport) secured(s side, err error) error {
 	var op *net.OpError
 	var words string
 	switch {
-	case err == nil:
-		return nil
 	case errors.As(err, &op):
 		return t.distrusted(s, err)
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF),
@@ -108,7 +133,7 @@ func (t *Transport) secured(s side, err error) error {
 		errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
 		return err
 	case errors.As(err, &record):
-		words = "its connections are not secured by TLS, and this node's are: give all nodes of the cluster certificates, or none"
+		words = "its connections are not secured by TLS, and this node's are: give all nodes of the cluster the same key, or all of them certificates"
 	case errors.As(err, &unverified) && len(unverified.UnverifiedCertificates) > 0:
 		words = fmt.Sprintf("its certificate, of %q, is not trusted: %v", unverified.UnverifiedCertificates[0].Subject, unverified.Err)
 	default:

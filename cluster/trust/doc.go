@@ -1,14 +1,23 @@
-// Package trust loads the secrets with which the nodes of a cluster recognize each other: certificates for connections,
-// and keys for gossip. Both are optional.
+// Package trust loads the secrets with which the nodes of a cluster recognize each other: either a cluster key, or certificates
+// for connections and keys for gossip.
 //
-//	cert, key, ca files ──┐            ┌── ServerTLS, ClientTLS: each new connection of package rpc
-//	                      ├─> material ┤
+//	cluster key file ─────┐            ┌── ServerTLS, ClientTLS: each new connection of package rpc
+//	cert, key, ca files ──┼─> material ┤
 //	gossip key file ──────┘            └── GossipKeys: package gossip
 //
 // Open and Reload read the files. The certificate, its key and the authority are checked together, and replaced all or
-// none. The gossip keys are independent of them. New secrets apply to new connections, and existing ones remain.
+// none. The gossip keys are independent of them.
+//
+// # Cluster keys
+//
+// From each key in the file, HKDF derives a gossip key and an Ed25519 key. A node presents the first Ed25519 key in TLS, and
+// accepts a peer that proves to have any of them. So there is no authority, nothing expires, and clocks don't matter. The file is
+// written and rotated like that of gossip keys. When a key is removed, Trusted tells package rpc to close the connections that
+// were made with it.
 //
 // # Certificates
+//
+// New certificates apply to new connections, and existing ones remain.
 //
 // Both sides of a connection need a certificate that is valid now and signed by the authority. If it lists extended key
 // usages, those must include its side (client or server). Addresses in certificates are ignored, since nodes may change

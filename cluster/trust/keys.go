@@ -6,13 +6,14 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"slices"
 )
 
 // maxKeys is more than a rotation needs. A packet that can't be decrypted is tried with all keys.
 const maxKeys = 8
 
-// parseKeys parses gossip keys. Errors have the number of the line, and nothing of the key.
-func parseKeys(text []byte) (keys [][]byte, err error) {
+// parseKeys parses keys that have one of some lengths in bytes. Errors have the number of the line, and nothing of the key.
+func parseKeys(text []byte, lengths ...int) (keys [][]byte, err error) {
 	number := 0
 	text = bytes.ReplaceAll(bytes.ReplaceAll(text, []byte("\r\n"), []byte{'\n'}), []byte{'\r'}, []byte{'\n'})
 	for line := range bytes.Lines(text) {
@@ -25,11 +26,11 @@ func parseKeys(text []byte) (keys [][]byte, err error) {
 		if err != nil {
 			return nil, fmt.Errorf("line %d is not base64, as `openssl rand -base64 32` writes it", number)
 		}
-		if n := len(key); n != 16 && n != 24 && n != 32 {
+		if n := len(key); !slices.Contains(lengths, n) {
 			if _, err := hex.DecodeString(string(line)); err == nil {
 				return nil, fmt.Errorf("the key on line %d is in hexadecimal, and not base64, as `openssl rand -base64 32` writes it", number)
 			}
-			return nil, fmt.Errorf("the key on line %d has %d bytes, and not 16, 24 or 32", number, n)
+			return nil, fmt.Errorf("the key on line %d has %d bytes; `openssl rand -base64 32` makes one of the right length", number, n)
 		}
 		for _, other := range keys {
 			if bytes.Equal(other, key) {

@@ -23,12 +23,24 @@ type material struct {
 	cas  []*x509.Certificate
 	// chain is the longest-lived one by which cert is trusted.
 	chain Chain
-	keys  [][]byte
+	keys  [][]byte // for gossip
+	// identities are those of the cluster keys, in their order. They replace pool, cas and chain.
+	identities []identity
+	tenures    map[identity]tenure
 }
 
 // load reads the files, and checks that they match and are valid now. If the certificates or the gossip keys are invalid, it
 // returns an error together with material that has the previous ones in their place.
 func load(o *Options, previous material, now time.Time) (*material, error) {
+	if o.ClusterKeyFile != "" {
+		m, err := loadClusterKeys(o.ClusterKeyFile)
+		if err != nil {
+			return &previous, err
+		}
+		m.succeed(&previous)
+		return m, nil
+	}
+
 	m, certErr := loadTLS(o, now)
 	if certErr != nil {
 		m = previous
@@ -44,7 +56,7 @@ func load(o *Options, previous material, now time.Time) (*material, error) {
 
 func loadTLS(o *Options, now time.Time) (material, error) {
 	var m material
-	if !o.tls() {
+	if !o.hasCertificates() {
 		return m, nil
 	}
 	if err := m.loadCertificates(o); err != nil {
@@ -62,7 +74,7 @@ func loadGossipKeys(o *Options) ([][]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	keys, err := parseKeys(text)
+	keys, err := parseKeys(text, 16, 24, 32)
 	if err != nil {
 		return nil, fmt.Errorf("gossip keys %s: %w", o.GossipKeyFile, err)
 	}
@@ -70,7 +82,8 @@ func loadGossipKeys(o *Options) ([][]byte, error) {
 }
 
 func (m *material) sameCertificates(other *material) bool {
-	return slices.EqualFunc(m.cert.Certificate, other.cert.Certificate, bytes.Equal) && slices.EqualFunc(m.cas, other.cas, (*x509.Certificate).Equal)
+	return slices.EqualFunc(m.cert.Certificate, other.cert.Certificate, bytes.Equal) && slices.EqualFunc(m.cas, other.cas, (*x509.Certificate).Equal) &&
+		slices.Equal(m.identities, other.identities)
 }
 
 func read(what, path string) ([]byte, error) {

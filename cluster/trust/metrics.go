@@ -15,7 +15,7 @@ func newMetrics(reg prometheus.Registerer, tls bool) *metrics {
 	f := promauto.With(reg)
 	expiry := f.NewGaugeVec(prometheus.GaugeOpts{
 		Name: "barograph_trust_certificate_expiry_timestamp_seconds",
-		Help: "Expiry time of the certificate presented to other nodes, and the earliest of the CA certificates that it depends on; absent without TLS.",
+		Help: "Expiry time of the certificate presented to other nodes, and the earliest of the CA certificates that it depends on; absent without certificates.",
 	}, []string{"certificate"})
 	m := &metrics{keys: f.NewGauge(prometheus.GaugeOpts{
 		Name: "barograph_trust_gossip_keys",

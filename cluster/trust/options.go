@@ -11,6 +11,8 @@ import (
 
 // Options of a Store. With the zero value, nothing is encrypted.
 type Options struct {
+	// ClusterKeyFile has the cluster keys, one per line. It excludes all other files.
+	ClusterKeyFile string
 	// CertFile and KeyFile have this node's certificate and private key. CAFile has the certificates of the authority
 	// that signs those of all nodes. All are in PEM; set all three or none.
 	CertFile, KeyFile, CAFile string
@@ -42,6 +44,8 @@ func (o *Options) Validate() error {
 		}
 	}
 	switch {
+	case o.ClusterKeyFile != "" && (given > 0 || o.GossipKeyFile != ""):
+		return errors.New("a cluster key takes the place of certificates and gossip keys")
 	case given != 0 && given != 3:
 		return errors.New("set the certificate, its key and the CA certificate together, or none of them")
 	case given == 0 && o.ServerName != "":
@@ -50,5 +54,5 @@ func (o *Options) Validate() error {
 	return nil
 }
 
-// tls reports whether connections use TLS.
-func (o *Options) tls() bool { return o.CertFile != "" }
+// hasCertificates reports whether connections use TLS with the certificates of an authority.
+func (o *Options) hasCertificates() bool { return o.CertFile != "" }

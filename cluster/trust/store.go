@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -31,7 +32,7 @@ func Open(opts Options) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.metrics = newMetrics(opts.Registerer, opts.tls())
+	s.metrics = newMetrics(opts.Registerer, opts.hasCertificates())
 	s.put(m)
 	return s, nil
 }
@@ -57,17 +58,20 @@ func (s *Store) Reload() error {
 }
 
 func (s *Store) put(m *material) {
-	s.now.Store(m)
+	previous := s.now.Swap(m)
 	s.metrics.set(m)
+	if ids := m.identities; len(ids) > 0 && (previous == nil || !slices.Equal(ids, previous.identities)) {
+		s.opts.Logger.Info("Loaded the cluster keys", "used", ids[0].String(), "accepted", fmt.Sprint(ids))
+	}
 }
 
 // TLS reports whether connections use TLS.
-func (s *Store) TLS() bool { return s.opts.tls() }
+func (s *Store) TLS() bool { return s.opts.hasCertificates() || s.opts.ClusterKeyFile != "" }
 
-// Chain returns this node's certificate and those that it depends on. It is nil without TLS.
+// Chain returns this node's certificate and those that it depends on. It is nil without certificates.
 func (s *Store) Chain() Chain { return s.now.Load().chain }
 
-// Changes returns how often a reload has changed the certificate or the CAs.
+// Changes returns how often a reload has changed the certificate, the CAs or the cluster keys.
 func (s *Store) Changes() uint64 { return s.changes.Load() }
 
 // GossipKeys returns the gossip keys, of which the first encrypts. Without any, gossip is not encrypted. The caller
@@ -78,6 +82,11 @@ func (s *Store) GossipKeys() [][]byte { return s.now.Load().keys }
 func (s *Store) ServerTLS() *tls.Config {
 	m := s.now.Load()
 	c := s.config(m)
+	if m.identities != nil {
+		c.ClientAuth, c.VerifyConnection = tls.RequireAnyClientCert, m.verifyIdentity
+		return c
+	}
+
 	// crypto/tls verifies the client's certificate, and tells the client exactly what is wrong.
 	c.ClientAuth, c.ClientCAs = tls.RequireAndVerifyClientCert, m.pool
 	c.VerifyConnection = func(cs tls.ConnectionState) error {
@@ -91,9 +100,13 @@ func (s *Store) ServerTLS() *tls.Config {
 func (s *Store) ClientTLS() *tls.Config {
 	m := s.now.Load()
 	c := s.config(m)
+	c.InsecureSkipVerify = true // VerifyConnection checks everything except the address.
+	if m.identities != nil {
+		c.VerifyConnection = m.verifyIdentity
+		return c
+	}
+
 	c.RootCAs = m.pool
-	// VerifyConnection below checks everything except the address.
-	c.InsecureSkipVerify = true
 	c.VerifyConnection = func(cs tls.ConnectionState) error {
 		_, err := m.verify(cs.PeerCertificates, s.opts.ServerName, x509.ExtKeyUsageServerAuth, s.opts.Clock.Now())
 		return err
@@ -115,7 +128,7 @@ const warnInterval = 24 * time.Hour
 
 // Run logs a warning about certificates that expire soon or have expired, until ctx is done.
 func (s *Store) Run(ctx context.Context) {
-	if !s.TLS() {
+	if !s.opts.hasCertificates() {
 		return
 	}
 	for {

@@ -21,7 +21,7 @@ func checkConfigCommand(app *kingpin.Application) command {
 	clause := checkCommand(app).Command("config", "Validate configuration files, and list the keys that have no effect.")
 	c := &configCheck{features: featureFlag(clause)}
 	c.selectors.register(clause)
-	clause.GetFlag("url").Help("Also preview the retention and its rules on this node's cluster, and list the selectors of rules that match no series there.")
+	clause.GetFlag("url").Help("Also say what an upgrade of this node needs, preview the retention and its rules on its cluster, and list the selectors of rules that match no series there.")
 	clause.Flag("storage.retention", "The flag with which the nodes are started, which limits barograph.retention.rules.").PlaceHolder("TIME").SetValue(&c.flags.Storage.Retention)
 	c.web = clause.Flag("web.config.file", "Also validate this web configuration file and its certificates, and check that it can be combined with the others.").PlaceHolder("FILE").String()
 	c.own = clause.Flag("config.barograph-file", "Take the barograph section from this file.").PlaceHolder("FILE").String()
@@ -95,6 +95,9 @@ func (c *configCheck) file(s streams, path string) (err error) {
 	}
 	for _, key := range f.Unused() {
 		fmt.Fprintf(s.out, "%s: note: %s is accepted, but has no effect in this version\n", path, key)
+	}
+	if err := c.access(s, path, f); err != nil {
+		return err
 	}
 	settings := f.RuleSettings()
 	for _, file := range settings.Files {

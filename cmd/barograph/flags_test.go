@@ -17,7 +17,7 @@ func TestComplaintsAboutFlags(t *testing.T) {
 		{[]string{"check", "config", "--wings", "a"}, "unknown long flag '--wings' (see barograph check config --help)"},
 		{[]string{"serve", "--storage.tsdb.path=/data"}, "--storage.tsdb.path is a Prometheus flag: write --storage.path (see barograph serve --help)"},
 		{[]string{"serve", "--storage.tsdb.retention.time", "15d"}, "--storage.tsdb.retention.time is a Prometheus flag: write --storage.retention (see barograph serve --help)"},
-		{[]string{"serve", "--web.enable-remote-write-receiver"}, "--web.enable-remote-write-receiver is a Prometheus flag: remove it, since remote write is always accepted (see barograph serve --help)"},
+		{[]string{"serve", "--web.enable-remote-write-receiver"}, "--web.enable-remote-write-receiver is a Prometheus flag: remove it, since a node accepts remote write from every client that may write (see barograph serve --help)"},
 		{[]string{"serve", "--storage.tsdb.wal-compression"}, "--storage.tsdb.wal-compression is a Prometheus flag: remove it, since the storage works differently (see barograph serve --help)"},
 		{[]string{"serve", "--web.enable-lifecycle=true"}, "--web.enable-lifecycle takes no value: write --web.enable-lifecycle, or --no-web.enable-lifecycle (see barograph serve --help)"},
 		{[]string{"serve", "--query.timeout=120"}, `--query.timeout: "120" is not a duration: a unit is missing (like 15s, 5m or 30d) (see barograph serve --help)`},

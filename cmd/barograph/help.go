@@ -16,7 +16,7 @@ type helpTopic struct {
 
 var (
 	commandTopics = []helpTopic{
-		{"Running a node", []string{"serve", "check", "token"}},
+		{"Running a node", []string{"serve", "check", "token", "key"}},
 		{"Queries and rules", []string{"query", "rules"}},
 		{"Moving data in and out", []string{"import", "compare", "export"}},
 		{"Backups", []string{"backup", "restore"}},

@@ -68,6 +68,7 @@ func newApp(s streams) (*kingpin.Application, []command) {
 		queryInstantCommand(app),
 		queryRangeCommand(app),
 		tokenCommand(app),
+		keyCommand(app),
 		usageCommand(app),
 		versionCommand(app),
 	}, backupCommands(app), clusterCommands(app), retentionCommands(app), rulesCommands(app))

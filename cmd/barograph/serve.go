@@ -37,7 +37,7 @@ func serveCommand(app *kingpin.Application) command {
 		log.Writer = s.err
 		cfg.Logger, cfg.LogLevel = promslog.New(log), log.Level
 		cfg.Values = flagValues(clause)
-		cfg.Storage.Prometheus = s.prometheus.Retention
+		cfg.Storage.Prometheus, cfg.Web.Visitors = s.prometheus.Retention, s.prometheus.Visitors
 		if ignored := s.prometheus.Ignored; len(ignored) > 0 {
 			cfg.Logger.Warn("These flags of Prometheus have no effect", "flags", strings.Join(ignored, " "))
 		}

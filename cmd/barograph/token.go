@@ -4,11 +4,8 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/base64"
-	"errors"
 	"fmt"
 	"io"
-	"io/fs"
-	"os"
 	"path/filepath"
 	"strings"
 
@@ -42,7 +39,7 @@ func (m *tokenMaker) run(s streams) error {
 	random := make([]byte, 32)
 	_, _ = rand.Read(random) // It never fails.
 	token := tokenPrefix + base64.RawURLEncoding.EncodeToString(random)
-	entry := fmt.Sprintf("- {name: %q, roles: [%s], token_sha256: [\"%x\"]}\n", m.name, strings.Join(m.roles, ", "), sha256.Sum256([]byte(token)))
+	entry := fmt.Sprintf("- {name: %q, roles: [%s], scope: all, token_sha256: [\"%x\"]}\n", m.name, strings.Join(m.roles, ", "), sha256.Sum256([]byte(token)))
 	const advice = "Add this entry to barograph.access.users in the configuration file of every node, and reload them:"
 	if m.file == "" {
 		_, err := fmt.Fprintln(s.out, token)
@@ -50,32 +47,14 @@ func (m *tokenMaker) run(s streams) error {
 		return err
 	}
 	path, err := filepath.Abs(m.file)
-	if err == nil {
-		err = writeSecret(path, token+"\n")
-	}
-	if errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("--file: %s already exists; choose another name, or delete it first", m.file)
-	} else if err != nil {
+	if err != nil {
 		return fmt.Errorf("--file: %w", err)
+	}
+	if err := writeSecret(m.file, token+"\n"); err != nil {
+		return err
 	}
 	fmt.Fprintf(s.err, "Wrote the token to %s. %s\n", m.file, advice)
 	_, err = io.WriteString(s.out, entry)
 	fmt.Fprintf(s.err, "If the nodes can read the file, you can use token_file: %q instead of token_sha256.\n", path)
 	return err
-}
-
-// writeSecret creates a file that only its owner can read. It never replaces one.
-func writeSecret(path, text string) error {
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return err
-	}
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.WriteString(text)
-	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return errors.Join(err, os.Remove(path))
-	}
-	return nil
 }

@@ -16,7 +16,7 @@ import (
 const tenantHeader = "X-Scope-Orgid"
 
 // authenticate returns the account of a request. It is nil, without a refusal, if the request has no credentials and there
-// is no anonymous user.
+// is no anonymous user, or one that is confined to the push port.
 func (g *Guard) authenticate(users *Users, r *http.Request) (*account, *refusal) {
 	headers := r.Header["Authorization"]
 	switch {
@@ -27,6 +27,8 @@ func (g *Guard) authenticate(users *Users, r *http.Request) (*account, *refusal)
 	case r.TLS != nil && len(r.TLS.PeerCertificates) > 0 && len(users.byCertificate) > 0:
 		// If no user has a certificate, certificates are not credentials, and only decide who may connect.
 		return users.ofCertificate(r.TLS)
+	case users.anonymous != nil && users.anonymous.pushPortOnly:
+		return nil, nil
 	}
 	return users.anonymous, nil
 }

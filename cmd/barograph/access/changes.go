@@ -25,7 +25,7 @@ func (a *account) rights() string {
 	if a == nil {
 		return ""
 	}
-	return fmt.Sprint(a.roles, a.limits, a.reach.Key())
+	return fmt.Sprint(a.roles, a.limits, a.pushPortOnly, a.reach.Key())
 }
 
 // ChangedRights returns the sorted names of the users who were added or removed, or whose roles, scope, tenants or limits

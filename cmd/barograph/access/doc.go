@@ -4,8 +4,10 @@
 //	              │ wrong: 401           │ missing: 401 for anonymous, otherwise 403
 //
 // Settings are the section barograph.access, and Load turns them into immutable Users. A Guard enforces the current Users,
-// and a reload replaces them. Without Users it passes every request on unchanged. Routes is the one table of all routes; a
-// route that it lacks is refused to everybody. Handlers enforce scopes and limits themselves, through package scope.
+// and a reload replaces them. Routes is the one table of all routes; a route that it lacks is refused to all users. Handlers
+// enforce scopes and limits themselves, through package scope.
+//
+// Without Users, the node's Audience decides. By default that is its own machine, and others get 503, so that senders retry.
 //
 // Scopes records each user's scope in the data directory, and puts it back into Settings that leave it out.
 //

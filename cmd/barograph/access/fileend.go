@@ -1,6 +1,7 @@
 package access
 
 import (
+	"fmt"
 	"reflect"
 	"slices"
 	"strings"
@@ -12,6 +13,23 @@ type FileEnd struct {
 	User string
 	// MidLine is set if the last line has no line break, so that its value may be truncated too.
 	MidLine bool
+}
+
+// CheckEnd returns an error if the file ends in the entry of a user without a scope, while others have one. That user may have
+// lost its scope with the end of the file. s may be nil.
+func (s *Settings) CheckEnd(end FileEnd) error {
+	users := s.restrictions()
+	endsWithoutScope := slices.ContainsFunc(users, func(u restriction) bool {
+		return u.name == end.User && *u.scope == nil && *u.tenants == nil
+	})
+	othersHaveScopes := slices.ContainsFunc(users, func(u restriction) bool {
+		return *u.scope != nil && !(*u.scope).isAll() || *u.tenants != nil
+	})
+	if s.Disabled() || end.User == "" || !endsWithoutScope || !othersHaveScopes {
+		return nil
+	}
+	return fmt.Errorf("barograph.access: the file ends in the entry of user %q, who has no scope, unlike others, so it may be cut off; "+
+		"if this user may see all series, add `scope: all` to the entry, or end the file with the line `# end`", end.User)
 }
 
 // cutsScope reports whether a user's scope is the recorded one with some labels, its selector or the end of a value left out.

@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/barograph-db/barograph/cmd/barograph/access/oidc"
+	"github.com/barograph-db/barograph/cmd/barograph/internal/refused"
 	"github.com/barograph-db/barograph/storage/scope"
 )
 
@@ -22,6 +23,12 @@ type Options struct {
 	// LacksCertificate reports whether a request has no client certificate, although the web configuration allows only certain ones.
 	// Such a request needs the credentials of a user, unless it is a health check. It may be nil.
 	LacksCertificate func(*http.Request) bool
+	// Audience says whom the node serves while it has no users. It is called for each such request. Nil means OwnMachine.
+	Audience func() Audience
+	// Names are the node's host names, besides localhost and IP addresses, and Visitors is what other machines may do. Both apply
+	// to the audience OwnMachine.
+	Names    []string
+	Visitors Visitors
 	// Logger and Registerer may be nil.
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
@@ -30,10 +37,11 @@ type Options struct {
 // Guard protects the routes of a node. Its methods may be called concurrently.
 type Guard struct {
 	opts      Options
-	users     atomic.Pointer[Users] // nil if access control is off
+	users     atomic.Pointer[Users] // nil if there are none
 	passwords *passwords
 	verifier  *oidc.Verifier
 	metrics   *metrics
+	strangers refused.Clients
 }
 
 // NewGuard returns a Guard for the users, which may be nil.
@@ -43,6 +51,9 @@ func NewGuard(users *Users, opts Options) *Guard {
 	}
 	if opts.LacksCertificate == nil {
 		opts.LacksCertificate = func(*http.Request) bool { return false }
+	}
+	if opts.Audience == nil {
+		opts.Audience = func() Audience { return OwnMachine }
 	}
 	m := newMetrics(opts.Registerer)
 	g := &Guard{opts: opts, passwords: newPasswords(m), metrics: m}
@@ -54,7 +65,7 @@ func NewGuard(users *Users, opts Options) *Guard {
 // Run keeps the keys of the identity provider up to date, if there is one, until ctx ends.
 func (g *Guard) Run(ctx context.Context) { g.verifier.Run(ctx) }
 
-// Set replaces the users for all later requests. Nil turns access control off.
+// Set replaces the users for all later requests. With nil, Options.Audience decides.
 func (g *Guard) Set(users *Users) {
 	g.users.Store(users)
 	if users == nil {
@@ -81,7 +92,11 @@ func (g *Guard) Protect(port Port, pattern string, next http.Handler) http.Handl
 			g.refuse(w, r, route.format, refused)
 			return
 		}
-		if users == nil || listed && route.Roles == Public {
+		if users == nil {
+			g.serveWithoutUsers(w, r, &route, next)
+			return
+		}
+		if listed && route.Roles == Public {
 			next.ServeHTTP(w, r)
 			return
 		}
@@ -120,6 +135,9 @@ func (g *Guard) authorize(users *Users, route *Route, r *http.Request) (*account
 	if refused != nil {
 		return nil, nil, refused
 	}
+	if a == nil && route.Port == PushPort {
+		a = users.anonymous
+	}
 	if a == nil {
 		return nil, nil, refuse(noCredentials, "authentication is required")
 	}
@@ -150,7 +168,7 @@ func (g *Guard) MayReadStatus(r *http.Request) bool {
 		return false
 	}
 	if users == nil {
-		return true
+		return g.isInAudience(r) || g.opts.Visitors.Read && !g.LacksUsers()
 	}
 	a, _ := g.authenticate(users, r)
 	return a != nil && a.roles&Read != 0 && a.reach == nil

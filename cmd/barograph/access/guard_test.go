@@ -24,8 +24,10 @@ import (
 const query = "GET /api/v1/query"
 
 func newGuard(users *Users) *Guard {
-	return NewGuard(users, Options{})
+	return NewGuard(users, Options{Audience: everybody})
 }
+
+func everybody() Audience { return Everybody }
 
 // request has pairs of header names and values.
 func request(header ...string) *http.Request {
@@ -291,6 +293,7 @@ func BenchmarkProtect(b *testing.B) {
 // The web configuration allows only certain certificates, but the handshake also admits clients without one.
 func TestClientWithoutARequiredCertificate(t *testing.T) {
 	opts := Options{LacksCertificate: func(*http.Request) bool { return true }}
+	opts.Audience = everybody
 	open := NewGuard(nil, opts)
 	guarded := NewGuard(mustLoad(t, "anonymous: {roles: [read, write]}\n"+listOf(user("a", "roles: [read]"))), opts)
 

@@ -20,7 +20,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		}),
 		users: f.NewGauge(prometheus.GaugeOpts{
 			Name: "barograph_access_users",
-			Help: "Users in barograph.access, including the anonymous one. It is 0 if access control is off.",
+			Help: "Users in barograph.access, including the anonymous one. It is 0 without that section.",
 		}),
 	}
 	refused := f.NewCounterVec(prometheus.CounterOpts{

@@ -24,6 +24,8 @@ const (
 	busy
 	providerUnavailable
 	noCertificate
+	notLocal
+	usersMissing
 )
 
 // reasons has the label of each reason in the metrics, and its HTTP status.
@@ -41,6 +43,8 @@ var reasons = [...]struct {
 	busy:                {"busy", http.StatusServiceUnavailable}, // Prometheus does not retry a 429 by default.
 	providerUnavailable: {"provider_unavailable", http.StatusServiceUnavailable},
 	noCertificate:       {"no_certificate", http.StatusServiceUnavailable},
+	notLocal:            {"not_local", http.StatusServiceUnavailable}, // After 401 or 403, senders would drop their samples.
+	usersMissing:        {"users_missing", http.StatusServiceUnavailable},
 }
 
 // errorKinds has the errorType of the JSON API and the gRPC code of OTLP for each status.

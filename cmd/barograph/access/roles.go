@@ -45,7 +45,7 @@ func (r Roles) String() string { return strings.Join(r.Names(), " or ") }
 
 type rolesKey struct{}
 
-// Has reports whether the user of a request has one of the roles. It is true without barograph.access. It is for handlers
+// Has reports whether the user of a request has one of the roles. It is true for the audience of a node without users. It is for handlers
 // that need a further role for some requests, and must not be used on public routes.
 func Has(ctx context.Context, roles Roles) bool {
 	held, guarded := ctx.Value(rolesKey{}).(Roles)

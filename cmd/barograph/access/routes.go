@@ -56,7 +56,8 @@ type Route struct {
 	Audited bool
 	Body    Body
 
-	format format
+	format        format
+	isRemoteWrite bool
 }
 
 // healthChecks are the routes for probes and load balancers.
@@ -75,6 +76,7 @@ const (
 	audited
 	inJSON // Errors have the JSON envelope of the API.
 	inOTLP
+	remoteWrite
 	options // The path also answers OPTIONS, with an empty response and for everybody.
 
 	api = inJSON | options
@@ -159,9 +161,9 @@ var table = []row{
 	{MainPort, "GET", "/api/v1/cluster/regroup", Read, Reads, inJSON, noBody},
 	{PushPort, "GET", "/api/v1/status", Read, Reads, inJSON, noBody},
 
-	{MainPort, "POST", "/api/v1/write", Write, Stores, scoped, writeBody},
-	{MainPort, "POST", "/api/v1/push", Write, Stores, scoped, writeBody},
-	{MainPort, "POST", "/api/v1/receive", Write, Stores, scoped, writeBody},
+	{MainPort, "POST", "/api/v1/write", Write, Stores, scoped | remoteWrite, writeBody},
+	{MainPort, "POST", "/api/v1/push", Write, Stores, scoped | remoteWrite, writeBody},
+	{MainPort, "POST", "/api/v1/receive", Write, Stores, scoped | remoteWrite, writeBody},
 	{MainPort, "POST", "/api/v1/otlp/v1/metrics", Write, Stores, scoped | inOTLP, writeBody},
 	{MainPort, "POST", "/otlp/v1/metrics", Write, Stores, scoped | inOTLP, writeBody},
 	{MainPort, "POST", "/api/v1/import/prometheus", Write, Stores, scoped, writeBody},
@@ -250,6 +252,7 @@ var routes = sync.OnceValue(func() (all []Route) {
 
 func (r row) routes(port Port) (all []Route) {
 	route := Route{Port: port, Roles: r.roles, Effect: r.effect, Scoped: r.flags&scoped != 0, Audited: r.flags&audited != 0}
+	route.isRemoteWrite = r.flags&remoteWrite != 0
 	if r.flags&inJSON != 0 {
 		route.format = jsonEnvelope
 	} else if r.flags&inOTLP != 0 {

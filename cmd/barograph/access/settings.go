@@ -83,7 +83,11 @@ type Rights struct {
 	// Tenants are the values of the tenant label that the user may choose from.
 	Tenants []string `yaml:"tenants,omitempty"`
 	Limits  Limits   `yaml:"limits,omitempty"`
+	// Port is pushPort to confine the anonymous user to that port.
+	Port *string `yaml:"port,omitempty"`
 }
+
+const pushPort = "push"
 
 // ScopeSettings restrict a user to some series.
 type ScopeSettings struct {
@@ -149,6 +153,10 @@ func Complete(s *Settings, n *yaml.Node) *Settings {
 	if a := s.Anonymous; a != nil {
 		keepBlanks(&given.Anonymous, &a.Scope, &a.Tenants)
 		s.checkLimits(Anonymous, &given.Anonymous)
+		var keys struct{ Port yaml.Node }
+		if _ = given.Anonymous.Decode(&keys); !keys.Port.IsZero() && a.Port == nil {
+			a.Port = new(string)
+		}
 	}
 	return s
 }

@@ -73,6 +73,9 @@ func (g *Guard) ServeUser(w http.ResponseWriter, r *http.Request) {
 		if a != nil {
 			roles = a.roles
 		}
+	} else if !g.isInAudience(r) { // A visitor can't sign in, so it has no name.
+		roles = Read
+		status = userStatus{Enabled: true, Roles: roles.Names(), Routes: permitted(&account{roles: roles})}
 	}
 	if g.opts.Describe != nil && roles != Public {
 		if status.Installation = g.opts.Describe(reach); roles&Read == 0 {
@@ -118,7 +121,7 @@ func permitted(a *account) (patterns []string) {
 func (g *Guard) ServeLogin(w http.ResponseWriter, r *http.Request) {
 	if users := g.users.Load(); users != nil {
 		a, refused := g.authenticate(users, r)
-		if refused == nil && a == users.anonymous {
+		if refused == nil && (a == nil || a == users.anonymous) {
 			refused = refuse(noCredentials, "authentication is required")
 		}
 		if refused != nil {

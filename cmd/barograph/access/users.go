@@ -50,6 +50,8 @@ type account struct {
 	hash   string // of the password, if any
 	roles  Roles  // including those that admin implies
 	limits Limits
+	// pushPortOnly confines the anonymous user.
+	pushPortOnly bool
 	// user is nil if there are tenants. Then byTenant has a user for each of them.
 	user     *scope.User
 	tenants  []string
@@ -229,6 +231,8 @@ func (u *Users) newAccount(name string, r *Rights, reserved []string) (*account,
 	}
 	scoped := r.Scope != nil && !r.Scope.isAll() || r.Tenants != nil
 	switch l := r.Limits; {
+	case r.Port != nil && *r.Port != pushPort:
+		return nil, fmt.Errorf("port must be %s, or be left out to allow all ports", pushPort)
 	case scoped && roles&Copy != 0:
 		return nil, errors.New("the role copy reads all series, so it can't be combined with a scope or tenants")
 	case min(l.ActiveSeries, l.SamplesPerSecond, l.ConcurrentQueries) < 0:
@@ -241,7 +245,7 @@ func (u *Users) newAccount(name string, r *Rights, reserved []string) (*account,
 			roles &^= Copy
 		}
 	}
-	a := &account{name: name, roles: roles, limits: r.Limits, tenants: r.Tenants}
+	a := &account{name: name, roles: roles, limits: r.Limits, tenants: r.Tenants, pushPortOnly: r.Port != nil}
 	newUser := func(tenant string, forced labels.Labels) (*scope.User, error) {
 		// A scoped admin may delete its own series, but has no say over what others own.
 		user := &scope.User{Name: name, Tenant: tenant, Admin: roles&Admin != 0 && !scoped, Scope: scope.New(forced, matchers), Limits: scope.Limits(r.Limits)}

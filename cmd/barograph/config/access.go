@@ -14,14 +14,12 @@ import (
 // Users returns the users of barograph.access, or nil if the file does not have that section or disables it.
 func (f *File) Users() *access.Users { return f.users }
 
-// Empty reports whether there is a file for the section barograph, but it has no keys.
-func (f *File) Empty() bool { return f.own.empty }
-
 // LacksAccess reports whether the file has no users, and does not say that this is intended.
 func (f *File) LacksAccess() bool { return f.Barograph.Access == nil }
 
 func (r fileReader) access(f *File) (err error) {
-	if err := r.scopes.Restore(f.Barograph.Access, f.end()); err != nil {
+	end := f.end()
+	if err := r.scopes.Restore(f.Barograph.Access, end); err != nil {
 		return fileError(f.own.path, err)
 	}
 
@@ -32,6 +30,9 @@ func (r fileReader) access(f *File) (err error) {
 		reserved = append(reserved, pairs.ReplicaLabel)
 	}
 	if f.users, err = f.Barograph.Access.Load(f.own.dir, reserved...); err != nil {
+		return fileError(f.own.path, err)
+	}
+	if err := f.Barograph.Access.CheckEnd(end); err != nil {
 		return fileError(f.own.path, err)
 	}
 	return nil

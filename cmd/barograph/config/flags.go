@@ -12,6 +12,7 @@ import (
 	"github.com/alecthomas/kingpin/v2"
 
 	"github.com/barograph-db/barograph/cluster/trust"
+	"github.com/barograph-db/barograph/cmd/barograph/access"
 	"github.com/barograph-db/barograph/cmd/barograph/internal/fitness"
 	"github.com/barograph-db/barograph/storage/wal"
 )
@@ -51,6 +52,7 @@ type Flags struct {
 	// given records the flags that were set, even to an empty value, as happens with an unset shell variable.
 	given struct {
 		configFile, webConfigFile, pushAddress, zeroRetention bool
+		openAccess, trustedNetwork                            bool   // on the command line, and not by their variables
 		retentionSize                                         string // as it is written
 	}
 }
@@ -84,6 +86,10 @@ type WebFlags struct {
 	ConfigFile string
 	// MaxConnections of each HTTP server; 0 leaves it to the configuration file.
 	MaxConnections int
+	// OpenAccess serves everybody while the node has no users, and has had none.
+	OpenAccess bool
+	// Visitors is what other machines may do otherwise. Only a command line in Prometheus' form sets it.
+	Visitors access.Visitors
 	// EnableLifecycle answers POST /-/reload and /-/quit.
 	EnableLifecycle bool
 	// EnableAdminAPI answers POST /api/v1/admin/..., and what changes the cluster.
@@ -146,8 +152,11 @@ type ClusterFlags struct {
 	DiskStallTimeout OptionalDuration
 	// BootstrapExpect is how many nodes see each other before the region is founded.
 	BootstrapExpect int
-	// Certificates and keys by which nodes know each other; by default there are none.
+	// KeyFile has the cluster key, by which nodes recognize each other. Certificates and a gossip key can take its place.
+	KeyFile                                                          string
 	TLSCertFile, TLSKeyFile, TLSCAFile, TLSServerName, GossipKeyFile string
+	// TrustedNetwork lets the node start with neither, although other machines can reach its ports.
+	TrustedNetwork bool
 	// MoveRate is how many bytes a second are copied to this node; default 64MiB.
 	MoveRate Bytes
 	// OutboxSize is how many bytes are kept for each node that can't take them; default 8GiB.
@@ -195,6 +204,8 @@ func (c *Flags) Register(cmd *kingpin.CmdClause) {
 		Default(":11013").StringsVar(&c.Web.ListenAddresses)
 	cmd.Flag("web.config.file", "File that configures TLS and basic authentication, in the exporter-toolkit format.").
 		PlaceHolder("FILE").IsSetByUser(&c.given.webConfigFile).StringVar(&c.Web.ConfigFile)
+	cmd.Flag("web.open-access", "Let everybody who can reach the node read, write and change everything, unless it or its cluster has users, or it has had any. Default: without users, it serves only its own machine.").
+		Envar(OpenAccessVariable).IsSetByUser(&c.given.openAccess).BoolVar(&c.Web.OpenAccess)
 	cmd.Flag("web.max-connections", "Maximum number of simultaneous connections. Default: barograph.web.max_connections.").
 		PlaceHolder("N").IntVar(&c.Web.MaxConnections)
 	cmd.Flag("web.enable-lifecycle", "Enable reload and shutdown over HTTP (POST /-/reload and POST /-/quit).").
@@ -240,7 +251,11 @@ func (c *Flags) Register(cmd *kingpin.CmdClause) {
 		PlaceHolder("DURATION").SetValue(&c.Cluster.DiskStallTimeout)
 	cmd.Flag("cluster.bootstrap-expect", "Number of nodes that must discover each other before one of them bootstraps the cluster. Default: 1 without --cluster.join; with it, the node only joins an existing cluster.").
 		PlaceHolder("N").IntVar(&c.Cluster.BootstrapExpect)
-	cmd.Flag("cluster.tls-cert-file", "PEM certificate that the node presents to other nodes. Without it, traffic between nodes is not encrypted.").
+	cmd.Flag("cluster.key-file", "File with the cluster key, which authenticates and encrypts all traffic between nodes. barograph key new makes one. During a rotation it has several, one per line: the first is used, and all are accepted.").
+		PlaceHolder("FILE").StringVar(&c.Cluster.KeyFile)
+	cmd.Flag("cluster.trusted-network", "Start without a cluster key, although anybody who can reach the RPC and gossip ports can then join the cluster.").
+		Envar(TrustedNetworkVariable).IsSetByUser(&c.given.trustedNetwork).BoolVar(&c.Cluster.TrustedNetwork)
+	cmd.Flag("cluster.tls-cert-file", "PEM certificate that the node presents to other nodes. Together with a gossip key, it takes the place of the cluster key.").
 		PlaceHolder("FILE").StringVar(&c.Cluster.TLSCertFile)
 	cmd.Flag("cluster.tls-key-file", "PEM private key for --cluster.tls-cert-file.").
 		PlaceHolder("FILE").StringVar(&c.Cluster.TLSKeyFile)
@@ -248,7 +263,7 @@ func (c *Flags) Register(cmd *kingpin.CmdClause) {
 		PlaceHolder("FILE").StringVar(&c.Cluster.TLSCAFile)
 	cmd.Flag("cluster.tls-server-name", "Name that the certificates of all nodes must be issued for. Default: any name is accepted.").
 		PlaceHolder("NAME").StringVar(&c.Cluster.TLSServerName)
-	cmd.Flag("cluster.gossip-key-file", "File of base64-encoded gossip encryption keys, one per line. The first key encrypts, and all keys decrypt. Without it, gossip is not encrypted.").
+	cmd.Flag("cluster.gossip-key-file", "File of base64-encoded gossip encryption keys, one per line. The first key encrypts, and all keys decrypt. It goes with --cluster.tls-cert-file.").
 		PlaceHolder("FILE").StringVar(&c.Cluster.GossipKeyFile)
 	cmd.Flag("cluster.move-rate", "Maximum bytes per second that the node copies from other nodes, for shard moves and anti-entropy repair combined.").
 		Default("64MiB").SetValue(&c.Cluster.MoveRate)
@@ -329,14 +344,11 @@ func (c *Flags) Validate() error {
 		return errors.New("--cluster.detach starts a standalone node, so it cannot be combined with --cluster.name")
 	case c.Cluster.Name == "" && (len(c.Cluster.Join) > 0 || c.Cluster.BootstrapExpect > 0):
 		return errors.New("--cluster.join and --cluster.bootstrap-expect require --cluster.name")
-	case c.Cluster.Name == "" && c.Cluster.Trust() != trust.Options{}:
-		return errors.New("--cluster.tls-... and --cluster.gossip-key-file require --cluster.name")
-	case (c.Cluster.TLSCertFile == "") != (c.Cluster.TLSKeyFile == "") || (c.Cluster.TLSCertFile == "") != (c.Cluster.TLSCAFile == ""):
-		return errors.New("set --cluster.tls-cert-file, --cluster.tls-key-file and --cluster.tls-ca-file together, or none of them")
-	case c.Cluster.TLSServerName != "" && c.Cluster.TLSCertFile == "":
-		return errors.New("--cluster.tls-server-name requires --cluster.tls-cert-file")
 	case strings.ContainsAny(c.Web.RoutePrefix, "?#{}"):
 		return fmt.Errorf("--web.route-prefix: %q is not a path", c.Web.RoutePrefix)
+	}
+	if err := c.Cluster.validateTrust(); err != nil {
+		return err
 	}
 	return checkWebConfig(c.Web.ConfigFile)
 }
@@ -344,14 +356,15 @@ func (c *Flags) Validate() error {
 // Trust returns the files with which nodes authenticate each other.
 func (c *ClusterFlags) Trust() trust.Options {
 	return trust.Options{
-		CertFile: c.TLSCertFile, KeyFile: c.TLSKeyFile, CAFile: c.TLSCAFile,
+		ClusterKeyFile: c.KeyFile,
+		CertFile:       c.TLSCertFile, KeyFile: c.TLSKeyFile, CAFile: c.TLSCAFile,
 		ServerName: c.TLSServerName, GossipKeyFile: c.GossipKeyFile,
 	}
 }
 
 // Files returns the names of the certificates and keys, which a reload reads again.
 func (c *ClusterFlags) Files() []string {
-	return slices.DeleteFunc([]string{c.TLSCertFile, c.TLSKeyFile, c.TLSCAFile, c.GossipKeyFile}, func(name string) bool { return name == "" })
+	return slices.DeleteFunc([]string{c.KeyFile, c.TLSCertFile, c.TLSKeyFile, c.TLSCAFile, c.GossipKeyFile}, func(name string) bool { return name == "" })
 }
 
 // Override returns the file's settings, with those of the command line in their place. For the retention, see RetentionSettings.

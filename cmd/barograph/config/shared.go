@@ -95,12 +95,13 @@ var localSettings = strings.Fields(`
 	--cluster.advertise-host --cluster.bootstrap-expect --cluster.detach --cluster.disk-stall-timeout --cluster.finalize
 	--cluster.gossip-address --cluster.gossip-key-file --cluster.join --cluster.move-rate --cluster.outbox-size --cluster.rpc-address
 	--cluster.tls-ca-file --cluster.tls-cert-file --cluster.tls-key-file --cluster.tls-server-name --cluster.weight --cluster.zone
+	--cluster.key-file --cluster.trusted-network
 	--config.auto-reload --config.auto-reload-interval --config.barograph-file --config.file
 	--log.format --log.level --node.name --otlp.grpc.listen-address --push.listen-address
 	--query.cache-bytes --query.max-concurrency --query.max-samples --query.timeout --rules.max-concurrent-evals
 	--storage.chunk-memory --storage.path --storage.retention-confirm
 	--web.config.file --web.enable-admin-api --web.enable-lifecycle --web.external-url --web.listen-address --web.max-connections
-	--web.route-prefix
+	--web.open-access --web.route-prefix
 
 	global.query_log_file global.query_max_duration global.query_max_samples_read global.query_max_series global.scrape_failure_log_file
 	remote_read runtime tracing

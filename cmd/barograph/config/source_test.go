@@ -40,7 +40,7 @@ barograph:
 
 	f, err = checkTwo(t, "global: {}", "# nothing\n")
 	require.NoError(t, err)
-	require.True(t, f.Empty(), "a node that has had users stays locked")
+	require.True(t, f.own.empty)
 }
 
 func TestErrorsNameTheirFile(t *testing.T) {

@@ -9,20 +9,17 @@ import (
 	"regexp"
 
 	commonconfig "github.com/prometheus/common/config"
-	"go.yaml.in/yaml/v2"
+	"go.yaml.in/yaml/v3"
 
 	"github.com/barograph-db/barograph/cmd/barograph/access"
 	"github.com/barograph-db/barograph/storage/textfile"
 )
 
-// OpenOnPurpose is the advice for a node that has had users, and whose file lacks them.
-const OpenOnPurpose = "set barograph.access.enabled to false, as in `access: {enabled: false}`, to open the node on purpose"
-
 // CheckSuccessor returns an error if a reload would widen rights because the next file lacks something, as it does while
 // it is being rewritten. hadUsers says whether the node has had users since it was last opened on purpose.
 func (f *File) CheckSuccessor(next *File, hadUsers bool) error {
 	if hadUsers && next.LacksAccess() {
-		return errors.New("this node has had users, but the file has no barograph.access; restore the section, or " + OpenOnPurpose)
+		return errors.New("this node has had users, but the file has no barograph.access; restore the section, or " + access.OpenOnPurpose)
 	}
 	if next.users == nil {
 		return nil
@@ -31,7 +28,7 @@ func (f *File) CheckSuccessor(next *File, hadUsers bool) error {
 	unfinished := !finished.Match(next.own.text)
 	for _, name := range access.ChangedScopes(f.users, next.users) {
 		lifted := next.Barograph.Access.AllowsAll(name) && !f.Barograph.Access.AllowsAll(name)
-		if isPrefix || !lifted && access.LostMatchers(f.users, next.users, name) && unfinished && finalUser(next.own.text) == name {
+		if isPrefix || !lifted && access.LostMatchers(f.users, next.users, name) && unfinished && next.own.finalUser() == name {
 			return fmt.Errorf("the file seems to be cut off, which changes the scope of user %q; "+
 				"if that is intended, end the file with a comment that is not indented", name)
 		}
@@ -39,9 +36,9 @@ func (f *File) CheckSuccessor(next *File, hadUsers bool) error {
 	return nil
 }
 
-// confirmedEnd matches a last line that shows a file to be whole: the comment "# end", or an entry in flow style. A start has no
-// previous file to compare with, so any other comment may be a line of a scope that was commented out.
-var confirmedEnd = regexp.MustCompile(`(?i)(?:^|\n)(?:# *end| *- *\{.*)\s*$`)
+// confirmedEnd matches the last line "# end", which shows a file to be whole. A start has no previous file to compare with, so any
+// other comment may be a line of a scope that was commented out.
+var confirmedEnd = regexp.MustCompile(`(?i)(?:^|\n)# *end\s*$`)
 
 // end says where the file with the users ends.
 func (f *File) end() access.FileEnd {
@@ -49,37 +46,41 @@ func (f *File) end() access.FileEnd {
 	if f.LacksAccess() || confirmedEnd.Match(text) {
 		return access.FileEnd{}
 	}
-	return access.FileEnd{User: finalUser(text), MidLine: !bytes.HasSuffix(text, []byte("\n"))}
+	return access.FileEnd{User: f.own.finalUser(), MidLine: !bytes.HasSuffix(text, []byte("\n"))}
 }
 
-// finished matches a last line after which a user's entry does not go on: an unindented comment, or an entry in flow style.
-var finished = regexp.MustCompile(`(?:^|\n)(?:#| *- *\{).*\s*$`)
+// finished matches an unindented comment as the last line, after which a user's entry does not go on.
+var finished = regexp.MustCompile(`(?:^|\n)#.*\s*$`)
 
-// finalUser returns the name of the user whose entry is the last thing in a file, if there is one.
-func finalUser(text []byte) string {
-	var root yaml.MapSlice
-	if yaml.Unmarshal(text, &root) != nil {
-		return ""
-	}
-	last := func(mapping any, key string) any {
-		if m, _ := mapping.(yaml.MapSlice); len(m) > 0 && m[len(m)-1].Key == key {
-			return m[len(m)-1].Value
-		}
-		return nil
-	}
-	section := last(last(root, "barograph"), "access")
-	if last(section, "anonymous") != nil {
+// finalUser returns the name of the user whose entry is the last thing in the file, if more of it could follow. An entry in flow
+// style would be invalid without its end.
+func (s *source) finalUser() string {
+	section := lastValue(lastValue(s.doc, ownKey), "access")
+	if isBlockMapping(lastValue(section, "anonymous")) {
 		return access.Anonymous
 	}
-	if users, _ := last(section, "users").([]any); len(users) > 0 {
-		user, _ := users[len(users)-1].(yaml.MapSlice)
-		for _, item := range user {
-			if item.Key == "name" {
-				return fmt.Sprint(item.Value)
-			}
-		}
+
+	users := lastValue(section, "users")
+	if users == nil || len(users.Content) == 0 {
+		return ""
 	}
-	return ""
+	var user struct{ Name string }
+	if entry := users.Content[len(users.Content)-1]; isBlockMapping(entry) {
+		_ = entry.Decode(&user) // It was decoded before.
+	}
+	return user.Name
+}
+
+// lastValue returns the value of a key that is the last one of a block mapping, and otherwise nil.
+func lastValue(mapping *yaml.Node, key string) *yaml.Node {
+	if !isBlockMapping(mapping) || mapping.Content[len(mapping.Content)-2].Value != key {
+		return nil
+	}
+	return mapping.Content[len(mapping.Content)-1]
+}
+
+func isBlockMapping(n *yaml.Node) bool {
+	return n != nil && n.Kind == yaml.MappingNode && n.Style&yaml.FlowStyle == 0 && len(n.Content) > 0
 }
 
 // CheckUnattended returns an error if a reload would apply a file that has become empty, widen the scope of a user, or let everyone

@@ -72,11 +72,11 @@ func TestEmptyFile(t *testing.T) {
 	} {
 		f, err := parseFile("barograph.yml", []byte(text))
 		require.NoError(t, err, text)
-		require.Equal(t, empty, f.Empty(), text)
+		require.Equal(t, empty, f.own.empty, text)
 	}
 	f, err := LoadFile("")
 	require.NoError(t, err)
-	require.False(t, f.Empty(), "there is no file")
+	require.False(t, f.own.empty, "there is no file")
 }
 
 func TestUnattendedReload(t *testing.T) {
@@ -116,6 +116,36 @@ func TestUnattendedReload(t *testing.T) {
 			require.NoError(t, err, tc.text)
 		} else {
 			require.ErrorContains(t, err, tc.want)
+		}
+	}
+}
+
+// A file that is cut off before the scope of its last user must not let that user see everything.
+func TestFileEndsInUserWithoutScope(t *testing.T) {
+	const (
+		head   = "barograph:\n  access:\n    users:\n"
+		scoped = "      - {name: shop, certificate_name: shop, roles: [read], scope: {labels: {team: shop}}}\n"
+		last   = "      - name: last\n        certificate_name: last\n        roles: [read]\n"
+	)
+	for text, refused := range map[string]string{
+		head + scoped + last: "last",
+		head + scoped + last + "#       scope: {labels: {team: a}}\n": "last",
+		head + scoped + "    anonymous:\n      roles: [read]\n":       "anonymous",
+
+		head + last:                                                "",
+		head + last + scoped:                                       "",
+		head + scoped + last + "# end\n":                           "",
+		head + scoped + last + "        scope: all\n":              "",
+		head + scoped + last + "  self_scrape: {enabled: false}\n": "",
+		head + scoped + last + "    enabled: false\n":              "",
+		head + scoped + "    anonymous: {roles: [read]}\n":         "",
+		head + scoped + "      - {name: last,\n         certificate_name: last, roles: [read]}": "",
+		head + "      - {name: ops, certificate_name: ops, roles: [read], scope: all}\n" + last: "",
+	} {
+		if _, err := checkTwo(t, "", text); refused == "" {
+			require.NoError(t, err, text)
+		} else {
+			require.ErrorContains(t, err, `ends in the entry of user "`+refused+`"`, text)
 		}
 	}
 }

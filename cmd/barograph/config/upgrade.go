@@ -18,7 +18,17 @@ type AddedSetting struct {
 }
 
 // AddedSettings returns the settings that are new in this release.
-func AddedSettings() []AddedSetting { return nil }
+func AddedSettings() []AddedSetting {
+	return []AddedSetting{
+		{"--cluster.key-file", func(c *Flags, _ *File) bool { return c.Cluster.KeyFile != "" }},
+		{"--cluster.trusted-network", func(c *Flags, _ *File) bool { return c.given.trustedNetwork }},
+		{"--web.open-access", func(c *Flags, _ *File) bool { return c.given.openAccess }},
+		{"barograph.access.anonymous.port", func(_ *Flags, f *File) bool {
+			s := f.Barograph.Access
+			return s != nil && s.Anonymous != nil && s.Anonymous.Port != nil
+		}},
+	}
+}
 
 // RollbackSteps names those of AddedSettings that must be removed before a rollback.
 func RollbackSteps(c *Flags, f *File) (steps []string) {

@@ -44,6 +44,8 @@ type regionNode struct {
 	name string
 	web  string
 	args []string
+	// machine is the zero value for that of the test.
+	machine machine
 }
 
 // newRegion starts n nodes that expect each other.
@@ -94,13 +96,14 @@ func (r *region) add(args ...string) *regionNode {
 // launch starts a node, which keeps the data of its last run.
 func (r *region) launch(n *regionNode) {
 	r.t.Helper()
-	args := append([]string{
-		"serve", "--node.name=" + n.name, "--storage.path=" + filepath.Join(r.dir, n.name), "--web.listen-address=" + n.web,
-	}, append(n.args, r.args...)...)
+	args := slices.Concat([]string{r.program, "serve", "--node.name=" + n.name, "--storage.path=" + filepath.Join(r.dir, n.name)}, n.args, r.args)
+	if n.machine.host == "" {
+		args = append(args, "--web.listen-address="+n.web)
+	}
 	if len(r.join) > 0 { // Otherwise the node is standalone.
 		args = append(args, "--cluster.join="+strings.Join(r.join, ","))
 	}
-	cmd := exec.Command(r.program, args...)
+	cmd := n.machine.command(args...)
 	cmd.Env = append(os.Environ(), r.env...)
 	logTo(r.t, cmd, filepath.Join(r.dir, n.name+".log"))
 	require.NoError(r.t, cmd.Start())

@@ -16,6 +16,7 @@ import (
 
 const (
 	binaryEnv    = "BAROGRAPH_E2E_BINARY"    // the barograph to test, so that it is built only once
+	programsEnv  = "BAROGRAPH_E2E_PROGRAMS"  // the programDir of the first process
 	localhostEnv = "BAROGRAPH_E2E_LOCALHOST" // the test that has its own localhost
 )
 
@@ -31,7 +32,7 @@ func ownLocalhost(t *testing.T) bool {
 	if end, ok := t.Deadline(); ok {
 		cmd.Args = append(cmd.Args, "-test.timeout="+time.Until(end).String())
 	}
-	cmd.Env = append(os.Environ(), localhostEnv+"="+t.Name(), binaryEnv+"="+binary)
+	cmd.Env = append(os.Environ(), localhostEnv+"="+t.Name(), binaryEnv+"="+binary, programsEnv+"="+programDir)
 	cmd.SysProcAttr = &syscall.SysProcAttr{
 		Pdeathsig:   syscall.SIGKILL,
 		Cloneflags:  syscall.CLONE_NEWUSER | syscall.CLONE_NEWNET,

@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -40,7 +41,7 @@ func TestMain(m *testing.M) {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
-	programDir = dir
+	programDir = cmp.Or(os.Getenv(programsEnv), dir)
 	binary = os.Getenv(binaryEnv)
 	if binary == "" {
 		binary = filepath.Join(dir, "barograph")

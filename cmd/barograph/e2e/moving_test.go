@@ -129,7 +129,7 @@ func TestMovingFromPrometheus(t *testing.T) {
 	old.terminate() // First, because a failed scrape of the Pushgateway would resolve the alert.
 	gateway.terminate()
 	g.next("barograph serve") // The other page starts the node.
-	node := p.serve("barograph serve", "http://localhost:9090/-/ready")
+	node := p.serve("barograph --config.file", "http://localhost:9090/-/ready")
 	moved := time.Now()
 	require.Equal(t, "pushed 1 groups\n", g.run("barograph import"))
 	require.Contains(t, p.run("barograph import"), "sent ")

@@ -247,7 +247,7 @@ func delayed(to, from net.Conn, delay time.Duration) {
 func regionAt(s *site, n int, args ...string) *region {
 	s.t.Helper()
 	r := planRegion(s.t, n, args...)
-	r.program = s.run
+	r.program, r.env = s.run, []string{"BAROGRAPH_OPEN_ACCESS=true"}
 	for i, node := range r.nodes {
 		node.web = s.addr(i+1) + ":11013"
 	}

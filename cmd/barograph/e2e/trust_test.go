@@ -10,9 +10,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strconv"
-	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -80,13 +78,9 @@ func TestClusterOfTrust(t *testing.T) {
 	}{{old, both, "ab"}, {fresh, both, "ba"}, {fresh, fresh.PEM, "b"}} {
 		step.ca.PEM = step.pem
 		for _, n := range r.nodes {
-			loaded := r.metric(n, "barograph_config_last_reload_success_timestamp_seconds")
 			step.ca.Issue(files[n], n.name)
 			trusttest.Keys(t, files[n].GossipKeys, step.keys)
-			require.NoError(t, n.cmd.Process.Signal(syscall.SIGHUP))
-			eventually(t, time.Minute, "the node has loaded the files", func() bool {
-				return r.metric(n, "barograph_config_last_reload_success_timestamp_seconds") > loaded
-			})
+			r.reloadBySignal(n)
 			require.InDelta(t, len(step.keys), r.metric(n, "barograph_trust_gossip_keys"), 0)
 		}
 		from := load.acked.Load()
@@ -110,13 +104,7 @@ func TestClusterOfTrust(t *testing.T) {
 
 	stranger := r.add()
 	r.launch(stranger)
-	for name, words := range map[string]string{
-		stranger.name: "it gossips with a key, and this node has none", r.nodes[0].name: "it gossips without a key, and this node has keys",
-	} {
-		eventually(t, time.Minute, name+" logs the problem", func() bool {
-			text, err := os.ReadFile(filepath.Join(r.dir, name+".log"))
-			return err == nil && strings.Contains(string(text), words)
-		})
-	}
+	r.logged(stranger, "it gossips with a key, and this node has none")
+	r.logged(r.nodes[0], "it gossips without a key, and this node has keys")
 	require.False(t, r.isReady(stranger))
 }

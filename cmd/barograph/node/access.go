@@ -2,14 +2,16 @@ package node
 
 import (
 	"context"
-	"net/http"
+	"net"
+	"os"
+	"slices"
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/durable"
+	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cmd/barograph/access"
 	"github.com/barograph-db/barograph/cmd/barograph/audit"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
-	"github.com/barograph-db/barograph/cmd/barograph/server"
 	"github.com/barograph-db/barograph/storage/backoff"
 	userscope "github.com/barograph-db/barograph/storage/scope"
 )
@@ -23,31 +25,73 @@ func (n *Node) usersPath() string { return n.cfg.disk.PathJoin(n.cfg.Storage.Pat
 func (n *Node) openAccess(file *config.File) {
 	n.guard = access.NewGuard(file.Users(), access.Options{
 		Identified: audit.Identify, Describe: n.installation, LacksCertificate: n.web.LacksCertificate,
+		Audience: n.audience, Names: n.ownNames(), Visitors: n.cfg.Web.Visitors,
 		Logger: n.logger, Registerer: n.registry,
 	})
+	n.monitor.WatchAccess(n.guard)
 	_, err := n.cfg.disk.Stat(n.usersPath())
-	n.hadUsers = err == nil // If the directory can't be read, the storage will not open.
-	n.locked = n.hadUsers && file.Empty()
+	n.hadUsers.Store(err == nil) // If the directory can't be read, the storage will not open.
+
 	n.onReload = append(n.onReload, func(f *config.File) {
+		if f.Users() == nil { // Otherwise requests need it until the users are in force.
+			n.accessDisabled.Store(f.Barograph.Access.Disabled())
+		}
 		n.setUsers(f.Users())
 		n.scopes.Set(f.Barograph.Access)
 		for _, name := range f.Barograph.Access.Restored() {
 			n.logger.Warn("The scope of a user is missing or cut off; keeping the recorded one", "user", name)
 		}
-		switch {
-		case n.locked:
+		if f.LacksAccess() {
 			return
-		case !f.LacksAccess():
-			if n.hadUsers && f.Users() == nil {
-				n.logger.Warn("barograph.access.enabled is false, so requests no longer need credentials")
-			}
-			n.hadUsers = f.Users() != nil
-		case n.hadUsers:
-			n.logger.Error("This node has had users, but its configuration has no barograph.access, so requests need no credentials",
-				"advice", "restore the section, or "+config.OpenOnPurpose)
 		}
-		n.monitor.SetUsersLost(n.hadUsers && f.LacksAccess())
+		if hadUsers := n.hadUsers.Swap(f.Users() != nil); hadUsers && f.Users() == nil {
+			n.logger.Warn("barograph.access.enabled is false, so requests no longer need credentials")
+		}
 	})
+}
+
+// audience says whom the node serves while its guard has no users.
+func (n *Node) audience() access.Audience {
+	switch {
+	case n.accessDisabled.Load():
+		return access.Everybody
+	case n.hadUsers.Load(), n.peersHaveUsers():
+		return access.Nobody
+	case n.cfg.Web.OpenAccess, n.web.ChecksClients():
+		return access.Everybody
+	}
+	return access.OwnMachine
+}
+
+func (n *Node) peersHaveUsers() bool {
+	c := n.cluster()
+	return c != nil && slices.ContainsFunc(c.Guarded().With, func(id placement.NodeID) bool { return id != c.Self() })
+}
+
+// ownNames returns the host names that the operator has given the node or its machine.
+func (n *Node) ownNames() []string {
+	machine, _ := os.Hostname() // Without one, the other names remain.
+	names := []string{n.cfg.Name, machine, n.external.Hostname()}
+	for _, address := range slices.Concat(n.cfg.Web.ListenAddresses, n.cfg.Push.ListenAddresses, n.cfg.OTLPAddresses) {
+		host, _, _ := net.SplitHostPort(address)
+		names = append(names, host)
+	}
+	return names
+}
+
+// logAudience says whom a node without users serves.
+func (n *Node) logAudience() {
+	if !n.file.Load().LacksAccess() {
+		return
+	}
+	switch audience := n.audience(); {
+	case audience == access.Nobody:
+		n.logger.Error(access.UsersMissing, "file", n.cfg.ConfigFile)
+	case audience == access.OwnMachine && n.cfg.Web.Visitors.Read:
+		n.logger.Info("This node has no users, so other machines may only read, and use the receivers that its flags enable")
+	case audience == access.OwnMachine:
+		n.logger.Info("This node has no users, so it serves only its own machine", "advice", access.AdmitClients)
+	}
 }
 
 // setUsers puts the users of barograph.access in force. If they replace those of the web configuration, or the other way round,
@@ -65,9 +109,9 @@ func (s *stack) recordUsers(*scope) error {
 	s.watchConfig(func(*config.File) {
 		var err error
 		switch _, missing := s.cfg.disk.Stat(s.usersPath()); {
-		case s.hadUsers && missing != nil:
+		case s.hadUsers.Load() && missing != nil:
 			err = durable.Replace(s.cfg.disk, s.usersPath(), nil)
-		case !s.hadUsers && missing == nil:
+		case !s.hadUsers.Load() && missing == nil:
 			err = s.cfg.disk.Remove(s.usersPath())
 		}
 		if err != nil { // A full disk must not keep the node from starting.
@@ -96,14 +140,17 @@ func (s *stack) recordScopes(c *scope) error {
 	return nil
 }
 
-// lockedInterval is how often a locked node reads its configuration file.
-const lockedInterval = time.Second
+// awaitUsersInterval is how often a node that has lost its users reads its configuration file.
+const awaitUsersInterval = time.Second
 
-// awaitUsers is the only component of a locked node. It starts the node again once its file says who may use it.
+// awaitUsers restarts a node that has lost its users, once its file says who may use it. A reload would not be enough, since a
+// file that was empty or cut off may also have lacked keys that apply only at a start.
 func (n *Node) awaitUsers(c *scope) error {
-	n.logger.Error(lockedText, "file", n.cfg.ConfigFile)
+	if !n.hadUsers.Load() || !n.file.Load().LacksAccess() {
+		return nil
+	}
 	c.run(func(ctx context.Context) error {
-		for backoff.Sleep(ctx, lockedInterval) {
+		for backoff.Sleep(ctx, awaitUsersInterval) {
 			n.reload.Lock()
 			f, err := n.loadFile()
 			n.reload.Unlock()
@@ -115,17 +162,6 @@ func (n *Node) awaitUsers(c *scope) error {
 		return nil
 	})
 	return nil
-}
-
-const lockedText = "This node has had users, but its configuration file is empty, so it serves only health checks. Restore the file, or " + config.OpenOnPurpose
-
-// lockedRoutes are the routes of a locked node. It is healthy, but not ready.
-func lockedRoutes() []route {
-	return []route{
-		{"GET /-/healthy", http.HandlerFunc(healthy)},
-		{"GET /health", http.HandlerFunc(healthy)},
-		{access.Fallback, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { server.Unavailable(w, "starting", lockedText+".") })},
-	}
 }
 
 // users returns the users of the current configuration. It is never nil.

@@ -17,7 +17,6 @@ import (
 	"github.com/barograph-db/barograph/cluster/loopback"
 	"github.com/barograph-db/barograph/cluster/trust/trusttest"
 	"github.com/barograph-db/barograph/cmd/barograph/access"
-	"github.com/barograph-db/barograph/storage"
 )
 
 // guardHash is a bcrypt hash of no known password.
@@ -115,49 +114,50 @@ func TestAccessIsReloaded(t *testing.T) {
 
 const anonymousWriter = "barograph: {access: {anonymous: {roles: [write]}}}"
 
-// The data directory remembers that a node has had users.
+// requireRefusesAll requires that a node serves only health checks, even to its own machine.
+func (r *running) requireRefusesAll() {
+	r.t.Helper()
+	require.Equal(r.t, http.StatusOK, r.status(http.MethodGet, "/-/healthy"))
+	require.Equal(r.t, http.StatusOK, r.status(http.MethodGet, "/-/ready?caught_up=true"))
+	for _, route := range []string{"GET /-/ready", "GET /api/v1/labels", "GET /metrics", "GET /debug/pprof/", "POST /api/v1/write", "POST /-/quit"} {
+		method, path, _ := strings.Cut(route, " ")
+		resp, text := r.do(method, path, "")
+		require.Equal(r.t, http.StatusServiceUnavailable, resp.StatusCode, path)
+		require.Contains(r.t, text, "access: {enabled: false}")
+	}
+}
+
+// The data directory remembers that a node has had users, and --web.open-access does not override that.
 func TestStartWithoutUsers(t *testing.T) {
-	const labels, problems = "/api/v1/labels", "/api/v1/status/problems"
+	const labels = "/api/v1/labels"
 	cfg := testConfig(t, anonymousWriter)
-	cfg.Web.EnableLifecycle = true
-	require.NoError(t, start(t, cfg).stop())
+	cfg.Web.EnableLifecycle, cfg.Web.OpenAccess = true, true
+	r := start(t, cfg)
+	require.Equal(t, http.StatusUnauthorized, r.status(http.MethodGet, labels))
+	require.NoError(t, r.stop())
+
+	withoutFile := cfg
+	withoutFile.ConfigFile = ""
+	put(t, cfg, "barograph.yml", "global: {scrape_interval: 1m}")
+	for _, cfg := range []Config{withoutFile, cfg} {
+		r = start(t, cfg)
+		r.requireRefusesAll()
+		require.Error(t, r.node.Reload())
+		require.NoError(t, r.stop())
+	}
 
 	put(t, cfg, "barograph.yml", "\n")
-	locked := cfg
-	locked.opened = func(*storage.DB) { t.Error("the storage was opened with the default retention") }
-	n, err := New(locked)
+	n, err := New(cfg)
 	require.NoError(t, err)
 	done := make(chan error, 1)
 	go func() { done <- n.Run(t.Context()) }()
-	r := &running{t: t, url: "http://" + n.Addresses()[0].String(), client: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}}
-	require.Equal(t, http.StatusOK, r.status(http.MethodGet, "/-/healthy"))
-	for _, path := range []string{"/-/ready", labels, problems, "/metrics", "/debug/pprof/", "/region/all" + labels} {
-		resp, text := r.do(http.MethodGet, path, "")
-		require.Equal(t, http.StatusServiceUnavailable, resp.StatusCode, path)
-		require.Contains(t, text, "access: {enabled: false}")
-	}
-	require.Equal(t, http.StatusServiceUnavailable, r.status(http.MethodPost, "/-/quit"))
-	require.Error(t, n.Reload())
-	put(t, cfg, "barograph.yml", anonymousWriter)
+	eventually(t, n.Ready)
+	put(t, cfg, "barograph.yml", "barograph: {access: {enabled: false}}")
 	require.ErrorIs(t, <-done, ErrRestart)
 
-	lost := func() bool {
-		_, text := r.do(http.MethodGet, problems, "")
-		return strings.Contains(text, `"id":"access-lost","severity":"critical"`)
-	}
-	put(t, cfg, "barograph.yml", "global: {scrape_interval: 1m}")
-	for range 2 { // A restart does not make the problem go away.
-		r = start(t, cfg)
-		require.Equal(t, http.StatusOK, r.status(http.MethodGet, labels))
-		eventually(t, lost)
-		require.NoError(t, r.stop())
-	}
 	r = start(t, cfg)
-	put(t, cfg, "barograph.yml", "barograph: {access: {enabled: false}}")
-	require.NoError(t, r.node.Reload())
-	eventually(t, func() bool { return !lost() })
+	require.Equal(t, http.StatusOK, r.status(http.MethodGet, labels))
 	require.NoError(t, r.stop())
-
 	put(t, cfg, "barograph.yml", "")
 	require.Equal(t, http.StatusOK, start(t, cfg).status(http.MethodGet, labels))
 }

@@ -62,7 +62,7 @@ func (s *stack) openAlertmanager(c *scope) error {
 		},
 		Settings:     s.settings,
 		Disconnected: s.fitness.Disconnected,
-		RoleChanged:  func() bool { return errors.Is(context.Cause(c.shutdown), ErrRestart) },
+		RoleChanged:  func() bool { return errors.Is(context.Cause(c.shutdown), errRoleChanged) },
 		Account: func(ctx context.Context, alerts bool) (func(int64) error, func()) {
 			_, account := s.engine.Account(querier.AskedBy(ctx, querier.Asker{Rule: alerts}))
 			return func(n int64) error { return requestLimitError(account.Take(n, "alerts and silences"), "the request") }, account.Close

@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/cmd/barograph/access"
 	"github.com/barograph-db/barograph/cmd/barograph/internal/fitness"
 	"github.com/barograph-db/barograph/cmd/barograph/problems"
 	"github.com/barograph-db/barograph/cmd/barograph/server"
@@ -34,6 +35,11 @@ func (n *Node) ready(w http.ResponseWriter, r *http.Request) {
 		if n.fitness.Withdrawn() && r.URL.Query().Get("caught_up") != "true" {
 			const general = "Barograph has left its work to other nodes"
 			server.Unavailable(w, "unfit", explain(general+".", fmt.Sprintf("%s, because %s.", general, n.fitness.Own())))
+			return
+		}
+
+		if n.guard.LacksUsers() && r.URL.Query().Get("caught_up") != "true" {
+			server.Unavailable(w, "unfit", access.UsersMissing)
 			return
 		}
 
@@ -73,10 +79,10 @@ func (n *Node) failsConnected(r *http.Request) bool {
 	return c != nil && r.URL.Query().Get("connected") == "true" && !c.Connected()
 }
 
-// unlessWithdrawn makes another readiness check fail while the node is withdrawn.
+// unlessWithdrawn makes another readiness check fail while the node is withdrawn, or refuses all clients.
 func (n *Node) unlessWithdrawn(check http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		if n.fitness.Withdrawn() || n.failsConnected(r) {
+		if n.fitness.Withdrawn() || n.guard.LacksUsers() || n.failsConnected(r) {
 			n.ready(w, r)
 			return
 		}

@@ -67,7 +67,6 @@ type Node struct {
 	web           *webconfig.Store
 	guard         *access.Guard
 	retention     *general.Keeper // has the retention in force, which may not be that of options
-	locked        bool            // The node has had users and was started with an empty file, so it serves only health checks.
 	page          http.Handler
 	external      *url.URL // where the node is reached
 	listeners     []net.Listener
@@ -83,22 +82,23 @@ type Node struct {
 	alertmanager *alertmanager.Alertmanager
 
 	// What a reload changes.
-	reload       sync.Mutex     // one at a time
-	hadUsers     bool           // see usersFile; guarded by reload
-	scopes       *access.Scopes // guarded by reload
-	requested    atomic.Uint64  // reloads that were not automatic
-	collector    gctuner.Tuner
-	file         atomic.Pointer[config.File]
-	loaded       atomic.Pointer[time.Time]
-	ruling       atomic.Pointer[ruling] // nil before the storage is open
-	notifier     *notify.Notifier
-	onReload     []func(*config.File)            // called with each new file; guarded by reload
-	onRoleChange []func(*config.File)            // see watchDuties; guarded by reload
-	pairs        atomic.Pointer[dedup.Elections] // nil without HA deduplication, and before the storage is open
-	membership   atomic.Pointer[member]          // nil on a standalone node, and before the storage is open
-	scraper      atomic.Pointer[scrape.Scraper]  // nil before the storage is open
-	standby      atomic.Pointer[standby.State]   // nil without barograph.follow, and before the storage is open
-	site         atomic.Pointer[site.Site]       // nil before the storage is open
+	reload         sync.Mutex     // one at a time
+	hadUsers       atomic.Bool    // see usersFile
+	accessDisabled atomic.Bool    // The last file without users had barograph.access.enabled set to false.
+	scopes         *access.Scopes // guarded by reload
+	requested      atomic.Uint64  // reloads that were not automatic
+	collector      gctuner.Tuner
+	file           atomic.Pointer[config.File]
+	loaded         atomic.Pointer[time.Time]
+	ruling         atomic.Pointer[ruling] // nil before the storage is open
+	notifier       *notify.Notifier
+	onReload       []func(*config.File)            // called with each new file; guarded by reload
+	onRoleChange   []func(*config.File)            // see watchDuties; guarded by reload
+	pairs          atomic.Pointer[dedup.Elections] // nil without HA deduplication, and before the storage is open
+	membership     atomic.Pointer[member]          // nil on a standalone node, and before the storage is open
+	scraper        atomic.Pointer[scrape.Scraper]  // nil before the storage is open
+	standby        atomic.Pointer[standby.State]   // nil without barograph.follow, and before the storage is open
+	site           atomic.Pointer[site.Site]       // nil before the storage is open
 
 	tenure               upgrade.Tenure
 	afterUnmarkedRelease bool // No release from 0.5.0 on was the last to use the data directory.
@@ -227,11 +227,8 @@ func newNode(cfg Config, all registry) (_ *Node, err error) {
 	if loadErr != nil {
 		n.reportReloadFailure(loadErr, automatic)
 	}
-	if n.locked {
-		n.handler.Store(newMux(lockedRoutes()))
-	} else {
-		n.handler.Store(n.newMux(access.MainPort, n.waitingRoutes()))
-	}
+	n.logAudience()
+	n.handler.Store(n.newMux(access.MainPort, n.waitingRoutes()))
 	return n, nil
 }
 
@@ -273,7 +270,7 @@ func (n *Node) Run(ctx context.Context) error {
 	serving.Go(func() { n.monitor.Run(adapting) })
 	serving.Go(func() { n.guard.Run(adapting) })
 	serving.Go(func() { n.web.Run(adapting) })
-	if n.cfg.AutoReload && !n.locked {
+	if n.cfg.AutoReload {
 		serving.Go(func() { n.autoReload(adapting) })
 	}
 	if n.trust != nil {

@@ -15,10 +15,11 @@ import (
 	"github.com/barograph-db/barograph/storage/backoff"
 )
 
-// ErrRestart is returned by Run if the node must be started again, with the same Config: its cluster was a standby
-// and has been promoted, or the other way round. Nearly all parts of a node depend on that. It is also returned by a node that
-// was waiting for its configuration file, or has learned that it needs another retention.
+// ErrRestart is returned by Run if the node must be started again, with the same Config.
 var ErrRestart = errors.New("the node has to be started again")
+
+// errRoleChanged is ErrRestart for a cluster that was a standby and has been promoted, or the other way round.
+var errRoleChanged = fmt.Errorf("%w in another role", ErrRestart)
 
 // Inherit prepares c for the successor of a node that has ended with ErrRestart. If the configuration files have become invalid,
 // the successor keeps the configuration of that node, as after a failed reload.
@@ -50,7 +51,7 @@ func (n *Node) takeover() ruler.Takeover {
 	return ruler.Takeover{At: n.role.Promoted, Until: n.role.Until}
 }
 
-// watchRole keeps the role file up to date, and ends with ErrRestart when the node has to run in another role.
+// watchRole keeps the role file up to date, and ends with errRoleChanged when the node has to run in another role.
 func (n *Node) watchRole(ctx context.Context) error {
 	saved, failing := n.role, false
 	for backoff.Sleep(ctx, roleInterval) {
@@ -70,7 +71,7 @@ func (n *Node) watchRole(ctx context.Context) error {
 		changed := next.IsPrimary() != n.role.IsPrimary() || next.IsPrimary() && next.Promoted != n.role.Promoted
 		if changed && !n.duties.Pairs {
 			n.logger.Info("The role of this cluster has changed; starting this node again", "region", n.cfg.RegionName(), "standby", !next.IsPrimary())
-			return ErrRestart
+			return errRoleChanged
 		}
 	}
 	return nil

@@ -216,7 +216,7 @@ func (n *Node) loadSuccessor(kind reloadKind) (f *preparedFile, err error) {
 
 	f, err = n.loadFile()
 	if err == nil {
-		err = n.file.Load().CheckSuccessor(f.File, n.hadUsers)
+		err = n.file.Load().CheckSuccessor(f.File, n.hadUsers.Load())
 	}
 	if err == nil && kind != requested {
 		err = n.file.Load().CheckUnattended(f.File)

@@ -121,15 +121,19 @@ func (s *stack) ruleMembers() []assign.Member {
 		return nil
 	}
 	leader, _ := s.peers.Leader()
-	var wrongClocks []placement.NodeID
+	var avoided []placement.NodeID
 	if s.member != nil {
-		wrongClocks = s.member.cluster.WrongClocks()
+		avoided = s.member.cluster.WrongClocks()
+		// A node without the users of the others would pause the groups that those own.
+		if nodes := s.member.cluster.Guarded(); len(nodes.With) >= len(nodes.Without) {
+			avoided = slices.Concat(avoided, nodes.Without)
+		}
 	}
 	members := make([]assign.Member, len(p.Nodes))
 	for i, n := range p.Nodes {
 		members[i] = assign.Member{
 			ID: n.ID.String(), Alive: n.State == placement.Active && s.peers.Alive(n.ID), Leading: n.ID == leader,
-			Stalled: slices.Contains(wrongClocks, n.ID) || !s.fitness.Fit(n.ID),
+			Stalled: slices.Contains(avoided, n.ID) || !s.fitness.Fit(n.ID),
 		}
 	}
 	return members

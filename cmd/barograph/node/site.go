@@ -96,14 +96,14 @@ func (s *stack) ownChanges(ctx context.Context, since []byte) (feed.Report, erro
 	return reporter.Report(ctx, since)
 }
 
-// restoreRole ends with ErrRestart if the role file was ahead of the Raft state.
+// restoreRole ends with errRoleChanged if the role file was ahead of the Raft state.
 func (s *stack) restoreRole(ctx context.Context) error {
 	role, restored := s.site.Load().RestoreRole(ctx)
 	if !restored {
 		return nil
 	}
 	s.logger.Info("The role of this site has been recorded anew; starting this node again", "standby", !role.IsPrimary())
-	return cmp.Or(role.Save(s.cfg.disk, s.rolePath()), ErrRestart)
+	return cmp.Or(role.Save(s.cfg.disk, s.rolePath()), errRoleChanged)
 }
 
 // standbyStatus describes the role of this site; nil if it has no barograph.follow.

@@ -89,10 +89,8 @@ type stack struct {
 // components returns the parts of a node in the order in which they start. That order makes one promise: a request that was
 // let in finds everything that it needs.
 func (s *stack) components() []component {
-	if s.locked {
-		return []component{{name: "configuration", start: s.awaitUsers}}
-	}
 	list := []component{
+		{name: "configuration", start: s.awaitUsers},
 		{name: "data directory", start: s.checkDataDirectory},
 		{name: "membership", start: s.checkMembership},
 		{name: "disk checks", start: s.runFitness},

@@ -18,8 +18,8 @@ func (n *Node) openTrust() (err error) {
 	if n.trust, err = trust.Open(o); err != nil {
 		return err
 	}
-	if gossip := o.GossipKeyFile != ""; gossip != n.trust.TLS() {
-		n.logger.Warn("Only one of TLS and gossip encryption is enabled: set both --cluster.tls-cert-file and --cluster.gossip-key-file, or neither",
+	if gossip := len(n.trust.GossipKeys()) > 0; gossip != n.trust.TLS() {
+		n.logger.Warn("Only one of TLS and gossip encryption is enabled: set both --cluster.tls-cert-file and --cluster.gossip-key-file, or only --cluster.key-file",
 			"tls", n.trust.TLS(), "gossip", gossip)
 	}
 	return nil

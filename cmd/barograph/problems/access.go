@@ -2,25 +2,68 @@ package problems
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/barograph-db/barograph/cluster"
-	"github.com/barograph-db/barograph/cmd/barograph/config"
+	"github.com/barograph-db/barograph/cmd/barograph/access"
+	"github.com/barograph-db/barograph/cmd/barograph/internal/refused"
 )
 
 const (
 	accessLost       = "access-lost"
 	accessDiffers    = "access-differs"
 	accessWithoutTLS = "access-without-tls"
+	// clientsRefused and writersRefused are conditions. Text: the first client; Count: such clients.
+	clientsRefused = "clients-refused"
+	writersRefused = "writers-refused"
 	// limitUnusable is a condition. Text: the warning about a limit; Count: such limits.
 	limitUnusable = "limit-unusable"
 	// scopeRecorded is a condition. Text: a user whose scope is only recorded; Count: such users.
 	scopeRecorded = "scope-recorded"
 )
 
+func (c *checker) accessConditions() []Condition {
+	guard := c.guard.Load()
+	if guard == nil {
+		return nil
+	}
+	if guard.LacksUsers() {
+		return []Condition{{ID: accessLost}}
+	}
+	return strangerConditions(guard.Strangers())
+}
+
+// strangerConditions names the writers that keep retrying or, if there are none, any client.
+func strangerConditions(clients []refused.Client) []Condition {
+	if len(clients) == 0 {
+		return nil
+	}
+	id := clientsRefused
+	if clients[0].Retries() {
+		id, clients = writersRefused, slices.DeleteFunc(clients, func(c refused.Client) bool { return !c.Retries() })
+	}
+	return []Condition{{ID: id, Text: clients[0].String(), Count: int64(len(clients))}}
+}
+
+func describeClientsRefused(_ *list, n *cluster.NodeStatus, s Condition) Problem {
+	return Problem{
+		Text: fmt.Sprintf("%s has no users, so it has refused requests from %s.%s", n.Name, s.Text, others(s.Count, "Other such clients: %d.")),
+		Mend: "Nothing is needed if these clients should stay out. " + access.AdmitClients,
+	}
+}
+
+func describeWritersRefused(_ *list, n *cluster.NodeStatus, s Condition) Problem {
+	return Problem{
+		Text: fmt.Sprintf("%s has no users, so it keeps refusing writes from %s.%s It answers 503, so senders retry until their buffers are full.",
+			n.Name, s.Text, others(s.Count, "Other such writers: %d.")),
+		Mend: access.AdmitClients,
+	}
+}
+
 func describeAccessLost(_ *list, n *cluster.NodeStatus, _ Condition) Problem {
 	return Problem{
-		Text: n.Name + " has had users, but was started without barograph.access. Anyone who can connect to it can read and write all series.",
-		Mend: "Restore the section and reload the node, or " + config.OpenOnPurpose + ".",
+		Text: n.Name + " refuses all clients, because it or its cluster has had users, and its configuration has no barograph.access.",
+		Mend: "Restore the section and reload the node (SIGHUP), or " + access.OpenOnPurpose + ".",
 	}
 }
 
@@ -39,7 +82,7 @@ func describeLimitUnusable(_ *list, n *cluster.NodeStatus, s Condition) Problem 
 	}
 }
 
-// access adds the ways around the access control of a cluster. Versions that lack the feature count as not having it on.
+// access adds the ways around the access control of a cluster.
 func (l *list) access() {
 	var guarded, open []string
 	plaintext := false
@@ -48,7 +91,7 @@ func (l *list) access() {
 		case n.Health != "alive":
 		case n.AccessControl:
 			guarded, plaintext = append(guarded, n.Name), plaintext || !n.ClusterTLS
-		default:
+		case !slices.ContainsFunc(n.Conditions, func(c Condition) bool { return c.ID == accessLost }):
 			open = append(open, n.Name)
 		}
 	}
@@ -66,7 +109,7 @@ func (l *list) access() {
 		l.add(Problem{
 			ID:   accessWithoutTLS,
 			Text: "Access control is on, but connections between nodes do not use TLS. Anyone who can connect to --cluster.rpc-address can read and write all series without credentials.",
-			Mend: "Restart the nodes with --cluster.tls-cert-file, --cluster.tls-key-file, --cluster.tls-ca-file and --cluster.gossip-key-file, as described in docs/security.md. " +
+			Mend: "Restart the nodes with --cluster.key-file, as described in docs/security.md. " +
 				"If a firewall protects these ports, add access-without-tls to barograph.problems.mute.",
 		})
 	}

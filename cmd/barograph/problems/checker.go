@@ -59,7 +59,7 @@ func (c *checker) check(now time.Time) {
 			c.pushUsage = []push.Usage{groups, bytes}
 		}
 	}
-	conditions := slices.Concat(c.raftConditions(), conditionsOf(now, c.nodeState()), c.relabelConditions(now), c.startConditions(), c.queryConditions())
+	conditions := slices.Concat(c.raftConditions(), c.accessConditions(), conditionsOf(now, c.nodeState()), c.relabelConditions(now), c.startConditions(), c.queryConditions())
 	conditions = append(conditions, c.rules.Load().conditions()...)
 	conditions = slices.Concat(conditions, c.networkConditions(), c.flagConditions(), c.collisionConditions(), c.rescueConditions(), c.memory, c.tlsConditions())
 	conditions = append(conditions, c.failingDiscoveries()...) // Last, since gossip drops what exceeds its limit.
@@ -102,7 +102,7 @@ func (c *checker) nodeState() *nodeState {
 		sending: c.remoteWrite(), notBuilt: o.File().MissingDiscovery(), targetFiles: o.TargetFileErrors(), overlaps: c.overlaps, overlap: c.overlap,
 		pushUsage: c.pushUsage,
 	}
-	s.usersLost, s.unusableLimits = c.usersLost.Load(), o.File().Users().UnusableLimits()
+	s.unusableLimits = o.File().Users().UnusableLimits()
 	s.settings, s.notificationsOff = c.settingsConditions(), o.File().Barograph.Notifications.Off()
 	if status := c.alertmanager.Load(); status != nil {
 		s.alertmanager, s.alertmanagerFile = (*status)(), absolute(o.Flags.AlertmanagerFile)

@@ -32,13 +32,15 @@ var describers = map[string]func(l *list, n *cluster.NodeStatus, s Condition) Pr
 		}
 		return p
 	},
-	slowStart:     describeSlowStart,
-	queryLogFails: describeQueryLog,
-	peerTooOld:    describePeerTooOld,
-	queriesWait:   describeQueriesWait,
-	rulesStuck:    describeRulesStuck,
-	accessLost:    describeAccessLost,
-	limitUnusable: describeLimitUnusable,
+	slowStart:      describeSlowStart,
+	queryLogFails:  describeQueryLog,
+	peerTooOld:     describePeerTooOld,
+	queriesWait:    describeQueriesWait,
+	rulesStuck:     describeRulesStuck,
+	accessLost:     describeAccessLost,
+	clientsRefused: describeClientsRefused,
+	writersRefused: describeWritersRefused,
+	limitUnusable:  describeLimitUnusable,
 
 	nodeDisconnected: describeNodeDisconnected,
 	addressUnusable:  describeAddressUnusable,

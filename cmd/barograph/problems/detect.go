@@ -34,8 +34,7 @@ type nodeState struct {
 	configFile, refused string
 	drift               *share.Drift // of the scrape jobs of another node; nil if there is none
 	process             int
-	// usersLost is explained at Monitor.SetUsersLost, and unusableLimits has a warning for each such limit of a user.
-	usersLost      bool
+	// unusableLimits has a warning for each such limit of a user.
 	unusableLimits []string
 	// settings are the conditions of the retention and the scopes.
 	settings []cluster.HealthCondition
@@ -119,9 +118,6 @@ func conditionsOf(now time.Time, c *nodeState) (conditions []cluster.HealthCondi
 		add(operatorShards, int64(c.shards), "")
 	}
 	conditions = append(conditions, c.settings...)
-	if c.usersLost {
-		add(accessLost, 0, "")
-	}
 	if len(c.unusableLimits) > 0 {
 		add(limitUnusable, int64(len(c.unusableLimits)), c.unusableLimits[0])
 	}

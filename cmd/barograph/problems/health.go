@@ -23,7 +23,8 @@ func (m *Monitor) health() cluster.NodeHealth {
 	o := &m.opts
 	h := cluster.NodeHealth{
 		Web: m.webURL(), Memory: cluster.Memory{Used: memoryInUse(), Limit: int64(o.Memory)}, Conditions: m.ownConditions(),
-		AccessControl: o.File().Users() != nil, ClusterTLS: o.Flags.Cluster.TLSCertFile != "", ExternalLabels: describeLabels(o.File().ExternalLabels()),
+		AccessControl: o.File().Users() != nil, ClusterTLS: o.Flags.Cluster.KeyFile != "" || o.Flags.Cluster.TLSCertFile != "",
+		ExternalLabels: describeLabels(o.File().ExternalLabels()),
 	}
 	if r := o.Retention(); !r.Joining {
 		h.Retention = r.InForce.Times().String()

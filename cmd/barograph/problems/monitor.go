@@ -9,6 +9,7 @@ import (
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cluster/consensus"
 	"github.com/barograph-db/barograph/cluster/discover"
+	"github.com/barograph-db/barograph/cmd/barograph/access"
 	"github.com/barograph-db/barograph/cmd/barograph/internal/fitness"
 	"github.com/barograph-db/barograph/cmd/barograph/retention"
 	"github.com/barograph-db/barograph/ingest/feed/backup"
@@ -42,7 +43,7 @@ type Monitor struct {
 
 	phase         atomic.Int32
 	reloadError   atomic.Pointer[string] // nil if the last reload succeeded
-	usersLost     atomic.Bool
+	guard         atomic.Pointer[access.Guard]
 	scopesError   atomic.Pointer[error]  // of the last attempt to record the scopes
 	member        atomic.Pointer[Member] // nil on a standalone node
 	raft          atomic.Pointer[consensus.Group]
@@ -110,8 +111,8 @@ func (m *Monitor) SetReloadError(err error) {
 	m.reloadError.Store(new(err.Error()))
 }
 
-// SetUsersLost records whether the node is open although it has had users, and was not opened on purpose.
-func (m *Monitor) SetUsersLost(lost bool) { m.usersLost.Store(lost) }
+// WatchAccess adds the problems of a node that refuses clients because it has no users.
+func (m *Monitor) WatchAccess(g *access.Guard) { m.guard.Store(g) }
 
 // SetScopesError records the outcome of an attempt to write the users' scopes to the data directory.
 func (m *Monitor) SetScopesError(err error) { m.scopesError.Store(&err) }

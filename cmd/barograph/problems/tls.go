@@ -164,7 +164,8 @@ func describeCertificateUntrusted(_ *list, n *cluster.NodeStatus, s Condition) P
 	return Problem{
 		Text: fmt.Sprintf("%s can't open new connections to %s%s: %s. Open connections stay up until either node restarts.",
 			n.Name, other, others(s.Count, "(and %d more)"), reason),
-		Mend: "Add the CAs of both certificates to --cluster.tls-ca-file on all nodes, and reload them. Remove the old CA only after every node has a certificate from the new one.",
+		Mend: "Add the CAs of both certificates to --cluster.tls-ca-file on all nodes, and reload them. Remove the old CA only after every node has a certificate from the new one. " +
+			"With --cluster.key-file, give all nodes the same keys instead.",
 	}
 }
 

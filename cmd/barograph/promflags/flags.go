@@ -11,13 +11,13 @@ type flag struct {
 	name string
 	// ours is the flag of serve for the same purpose, if there is one. Otherwise instead says what to do.
 	ours, instead string
-	// implied is set if serve behaves as the flag asks.
-	implied bool
 }
 
 const (
-	pathFlag = "storage.tsdb.path"
-	sizeFlag = "storage.tsdb.retention.size"
+	pathFlag        = "storage.tsdb.path"
+	sizeFlag        = "storage.tsdb.retention.size"
+	remoteWriteFlag = "web.enable-remote-write-receiver"
+	otlpFlag        = "web.enable-otlp-receiver"
 	// retentionPrefix begins the names of all flags for the retention.
 	retentionPrefix = "storage.tsdb.retention"
 )
@@ -31,9 +31,9 @@ var flags = []flag{
 	{name: "storage.remote.", instead: "remove it; the limits of remote read are under barograph.query in the configuration file"},
 	{name: "storage.agent.", instead: "remove it, since there is no agent mode"},
 	{name: "agent", instead: "remove it, since there is no agent mode"},
-	{name: "web.enable-remote-write-receiver", instead: "remove it, since remote write is always accepted", implied: true},
+	{name: remoteWriteFlag, instead: "remove it, since a node accepts remote write from every client that may write"},
 	{name: "web.remote-write-receiver.", instead: "remove it, since both versions of remote write are always accepted"},
-	{name: "web.enable-otlp-receiver", instead: "remove it", implied: true},
+	{name: otlpFlag, instead: "remove it, since a node accepts OTLP from every client that may write"},
 	{name: "web.read-timeout", instead: "set barograph.web.body_timeout and idle_timeout in the configuration file"},
 	{name: "web.cors.origin", instead: "remove it, since pages of other sites can't use the API"},
 	{name: "web.page-title", instead: "remove it"},
@@ -52,7 +52,7 @@ var flags = []flag{
 
 // switches are the flags above that take no value.
 var switches = []string{
-	"agent", "auto-gomaxprocs", "auto-gomemlimit", "web.enable-remote-write-receiver", "web.enable-otlp-receiver",
+	"agent", "auto-gomaxprocs", "auto-gomemlimit", remoteWriteFlag, otlpFlag,
 	"storage.tsdb.no-lockfile", "storage.tsdb.wal-compression", "storage.tsdb.allow-overlapping-blocks",
 	"storage.tsdb.allow-overlapping-compaction", "storage.agent.no-lockfile", "storage.agent.wal-compression",
 	"storage.agent.checkpoint-from-in-memory-series", "scrape.adjust-timestamps", "alertmanager.drain-notification-queue-on-shutdown",

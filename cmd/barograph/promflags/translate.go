@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/barograph-db/barograph/cmd/barograph/access"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 )
 
@@ -27,6 +28,8 @@ type Translation struct {
 	Args []string
 	// Retention is not among Args, because the configuration file overrides it, unlike the flags of serve.
 	Retention config.PrometheusRetention
+	// Visitors is what Prometheus would have let other machines do.
+	Visitors access.Visitors
 	// Ignored are the flags that have no effect, although they would have had one in Prometheus.
 	Ignored []string
 }
@@ -35,6 +38,7 @@ type Translation struct {
 // the parent of the data directory default to those of Prometheus.
 func Translate(args []string) (t Translation, err error) {
 	path := "data"
+	t.Visitors.Read = true
 	for i := 0; i < len(args); i++ {
 		name, value, hasValue := strings.Cut(strings.TrimPrefix(args[i], "--"), "=")
 		f, ok := find(name)
@@ -42,7 +46,11 @@ func Translate(args []string) (t Translation, err error) {
 			t.Args = append(t.Args, args[i])
 			continue
 		}
-		if !hasValue && !slices.Contains(switches, strings.TrimPrefix(name, "no-")) {
+		isSwitch := slices.Contains(switches, strings.TrimPrefix(name, "no-"))
+		if hasValue && (f.name == remoteWriteFlag || f.name == otlpFlag) { // As in Prometheus. Otherwise "=false" would open the receiver.
+			return t, fmt.Errorf("--%s takes no value", name)
+		}
+		if !hasValue && !isSwitch {
 			if i++; i == len(args) {
 				return t, fmt.Errorf("--%s needs a value", name)
 			}
@@ -53,6 +61,12 @@ func Translate(args []string) (t Translation, err error) {
 		switch {
 		case name == "agent":
 			return t, errors.New("there is no agent mode; use a Prometheus object instead of a PrometheusAgent")
+		case f.name == remoteWriteFlag:
+			t.Visitors.RemoteWrite = name == f.name
+			continue
+		case f.name == otlpFlag:
+			t.Visitors.OTLP = name == f.name
+			continue
 		case f.name == pathFlag:
 			path = value
 		case f.name == sizeFlag:
@@ -61,7 +75,7 @@ func Translate(args []string) (t Translation, err error) {
 			invalid = t.Retention.SetTime(value)
 		}
 
-		applies := f.ours != "" && !has(args, f.ours) || f.implied && name == f.name
+		applies := f.ours != "" && !has(args, f.ours)
 		if !applies {
 			t.Ignored = append(t.Ignored, "--"+name)
 		} else if invalid != nil {

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/cmd/barograph/access"
 )
 
 func TestTranslate(t *testing.T) {
@@ -25,17 +27,18 @@ func TestTranslate(t *testing.T) {
 		"negated": {
 			args:    "--no-storage.tsdb.wal-compression --web.enable-otlp-receiver --no-web.enable-remote-write-receiver",
 			serve:   defaults,
-			ignored: "--no-storage.tsdb.wal-compression --no-web.enable-remote-write-receiver",
+			ignored: "--no-storage.tsdb.wal-compression",
 		},
 		"ours win": {
 			args:    "--storage.tsdb.path=/p --storage.path=/b --storage.tsdb.retention.time=1d --storage.retention=30d,5m:1y --web.listen-address=:1",
 			serve:   "--storage.path=/b --storage.retention=30d,5m:1y --web.listen-address=:1",
 			ignored: "--storage.tsdb.path --storage.tsdb.retention.time",
 		},
-		"unknown":       {args: "--wings", serve: "--wings" + defaults},
-		"invalid time":  {args: "--storage.tsdb.retention.time=long", err: `--storage.tsdb.retention.time: "long" is not a duration`},
-		"agent":         {args: "--agent", err: "no agent mode"},
-		"missing value": {args: "--storage.tsdb.path", err: "--storage.tsdb.path needs a value"},
+		"unknown":             {args: "--wings", serve: "--wings" + defaults},
+		"invalid time":        {args: "--storage.tsdb.retention.time=long", err: `--storage.tsdb.retention.time: "long" is not a duration`},
+		"switch with a value": {args: "--web.enable-otlp-receiver=false", err: "takes no value"},
+		"agent":               {args: "--agent", err: "no agent mode"},
+		"missing value":       {args: "--storage.tsdb.path", err: "--storage.tsdb.path needs a value"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got, err := Translate(strings.Fields(tc.args))
@@ -47,6 +50,18 @@ func TestTranslate(t *testing.T) {
 			require.Equal(t, strings.Fields(tc.serve), got.Args)
 			require.Equal(t, tc.ignored, strings.Join(got.Ignored, " "))
 		})
+	}
+}
+
+func TestVisitors(t *testing.T) {
+	for args, want := range map[string]access.Visitors{
+		"":                                   {Read: true},
+		"--web.enable-remote-write-receiver": {Read: true, RemoteWrite: true},
+		"--no-web.enable-remote-write-receiver --web.enable-otlp-receiver": {Read: true, OTLP: true},
+	} {
+		got, err := Translate(strings.Fields(args))
+		require.NoError(t, err)
+		require.Equal(t, want, got.Visitors, args)
 	}
 }
 

@@ -109,3 +109,13 @@ func (c *contents) keepFixed(next contents) (_ *contents, pending string) {
 	}
 	return &next, pending
 }
+
+func (c *contents) checksClients() bool {
+	return len(c.handler.Users) > 0 || c.tls.requiresCertificates() || c.tls.verifiesClients() && c.tls.restrictsNames()
+}
+
+// ChecksClients is Store.ChecksClients for the file at path. It is false if that is invalid, or if path is empty.
+func ChecksClients(path string) bool {
+	c, err := load(path, &sources{}, time.Now())
+	return err == nil && c.checksClients()
+}

@@ -12,6 +12,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/barograph-db/barograph/cluster/trust"
+	"github.com/barograph-db/barograph/cmd/barograph/internal/refused"
 	"github.com/barograph-db/barograph/storage/backoff"
 	"github.com/barograph-db/barograph/storage/yamlfile"
 )
@@ -25,7 +26,7 @@ type Store struct {
 	metrics *metrics
 	copy    privateFile // nil without a file
 	conns   connections
-	plain   plainSenders
+	plain   refused.Clients // that use plain HTTP on a TLS port
 	log     *errorLog
 
 	state atomic.Pointer[state]
@@ -226,7 +227,10 @@ func (s *Store) logChange(before, next *state) {
 // Status returns what may be wrong.
 func (s *Store) Status() Status {
 	current := s.state.Load()
-	status := Status{Err: current.err, Pending: current.pending, PlainSender: s.plain.recent(time.Now())}
+	status := Status{Err: current.err, Pending: current.pending}
+	if senders := s.plain.Recent(time.Now()); len(senders) > 0 {
+		status.PlainSender = senders[0].String()
+	}
 	if current.tls != nil {
 		status.Chain = current.tls.chain
 	}
@@ -238,6 +242,9 @@ func (s *Store) TLS() bool { return s.state.Load().tls != nil }
 
 // HasUsers reports whether exporter-toolkit checks passwords.
 func (s *Store) HasUsers() bool { return len(s.state.Load().handler.Users) > 0 }
+
+// ChecksClients reports whether every client needs a password, or a certificate that is verified.
+func (s *Store) ChecksClients() bool { return s.state.Load().checksClients() }
 
 // LacksCertificate reports whether a request comes without a client certificate, although only certain names are allowed. The
 // handshake admits such clients if certificates are optional.

@@ -24,6 +24,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/simnet"
 	"github.com/barograph-db/barograph/cluster/trust/trusttest"
+	"github.com/barograph-db/barograph/cmd/barograph/internal/refused"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
 
@@ -380,7 +381,7 @@ func TestPlainHTTPOnATLSPort(t *testing.T) {
 		require.Contains(t, f.store.Status().PlainSender, `(user agent "Go-http-client/1.1", path "/api/v1/write")`)
 		require.Equal(t, warningBurst, f.logged("Rejected a plain HTTP request"))
 		require.InDelta(t, 22, testutil.ToFloat64(f.store.metrics.plainHTTP), 0)
-		time.Sleep(plainSenderMemory + time.Second)
+		time.Sleep(refused.Memory + time.Second)
 		require.Empty(t, f.store.Status().PlainSender)
 	})
 }
