@@ -87,7 +87,7 @@ func (s *starter) Run(ctx context.Context, updates chan<- []*targetgroup.Group) 
 		}
 		s.health.failed(startError, err.Error())
 		delay := startBackoff.Delay(failures)
-		s.options.Logger.Error("Could not start a service discovery; retrying", "err", s.health.redactor.redact(err.Error()), "in", delay)
+		s.options.Logger.Error("Could not start a service discovery; retrying", "err", s.health.describe(err.Error()), "in", delay)
 		if !backoff.Sleep(ctx, delay) {
 			return
 		}

@@ -30,7 +30,7 @@ func (l errorLog) Handle(ctx context.Context, r slog.Record) error {
 	for attr := range r.Attrs {
 		if attr.Key == "err" || attr.Key == "error" {
 			reason = attr.Value.String()
-			attr.Value = slog.StringValue(l.health.redactor.redact(reason))
+			attr.Value = slog.StringValue(l.health.describe(reason))
 		}
 		redacted.AddAttrs(attr)
 	}

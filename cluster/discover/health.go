@@ -5,10 +5,15 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/prometheus/prometheus/discovery"
+
+	"github.com/barograph-db/barograph/storage/excerpt"
+	"github.com/barograph-db/barograph/storage/redact"
+	"github.com/barograph-db/barograph/storage/secretfile"
 )
 
 // Failure is a service discovery that is failing.
@@ -79,7 +84,7 @@ const (
 type health struct {
 	// errorLifetime is how long an error of a watcher counts. It is 0 for a polling discovery.
 	errorLifetime time.Duration
-	redactor      redactor
+	config        discovery.Config
 
 	mu struct {
 		sync.Mutex
@@ -105,7 +110,7 @@ const (
 )
 
 func newHealth(c discovery.Config) *health {
-	h := &health{redactor: newRedactor(c)}
+	h := &health{config: c}
 	if !slices.Contains(watchers, c.Name()) {
 		return h
 	}
@@ -122,9 +127,19 @@ func newHealth(c discovery.Config) *health {
 
 func (h *health) watches() bool { return h.errorLifetime > 0 }
 
+// maxReasonBytes limits an error, which may quote a whole response.
+const maxReasonBytes = 1 << 10
+
+// describe returns an error's text as one line of limited length. It has no secrets, since users who may not read the configuration
+// see it.
+func (h *health) describe(text string) string {
+	text = redact.Redactor{Secrets: secretfile.Secrets(h.config)}.Text(text)
+	return excerpt.Within(strings.Join(strings.Fields(text), " "), maxReasonBytes, "…")
+}
+
 // failed records an error.
 func (h *health) failed(kind errorKind, reason string) {
-	reason = h.redactor.redact(reason)
+	reason = h.describe(reason)
 	now := time.Now()
 
 	h.mu.Lock()

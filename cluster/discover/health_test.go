@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -116,14 +117,15 @@ func TestFailingWatcher(t *testing.T) {
 }
 
 func TestErrorsHaveNoSecrets(t *testing.T) {
-	r := newRedactor(parseConfig(t, "consul_sd_configs: [{server: consul.invalid, token: hunter2, http_headers: {X-Key: {secrets: [sesame]}}}]"))
+	t.Chdir(t.TempDir())
+	require.NoError(t, os.WriteFile("key", []byte("letmein\n"), 0o600))
+	h := newHealth(parseConfig(t, "consul_sd_configs: [{server: consul.invalid, token: hunter2, http_headers: {X-Key: {secrets: [sesame], files: [key]}}}]"))
 	for text, want := range map[string]string{
-		`Get "https://me:p@ss@sd/x?key=1&b=2": EOF`: `Get "https://<secret>@sd/x?key=<secret>&b=<secret>": EOF`,
+		`Get "https://me:p@ss@sd/x?key=1&b=2": EOF`: `Get "https://xxxxx@sd/x?key=<secret>&b=<secret>": EOF`,
 		"unknown token hunter2,\nkey sesame":        "unknown token <secret>, key <secret>",
-		"bad header: Bearer from.a-file":            "bad header: Bearer <secret>",
-		`User "a@b" cannot list resource "pods"`:    `User "a@b" cannot list resource "pods"`,
+		"unknown key letmein":                       "unknown key <secret>",
 	} {
-		require.Equal(t, want, r.redact(text))
+		require.Equal(t, want, h.describe(text))
 	}
-	require.LessOrEqual(t, len(r.redact(string(make([]byte, 2*maxReasonBytes)))), maxReasonBytes)
+	require.LessOrEqual(t, len(h.describe(string(make([]byte, 2*maxReasonBytes)))), maxReasonBytes)
 }

@@ -12,5 +12,5 @@
 //	server    SetStreamHeaders  keeps proxies from buffering the response
 //	          KeepAlive         runs the timer for keep-alives
 //
-// A URL may contain a password. Errors that name a URL show it with the password redacted.
+// A URL may contain a password. Errors that name a URL show it without its credentials.
 package remote

@@ -11,6 +11,8 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+
+	"github.com/barograph-db/barograph/storage/redact"
 )
 
 const (
@@ -50,8 +52,8 @@ type Response struct {
 	url    *url.URL
 }
 
-// URL returns the URL of the request, with any password redacted.
-func (r *Response) URL() string { return r.url.Redacted() }
+// URL returns the URL of the request, without credentials.
+func (r *Response) URL() string { return redact.Text(r.url.String()) }
 
 // StatusError is a response with another status than 200.
 type StatusError struct {
@@ -81,14 +83,14 @@ func (e Endpoint) Post(ctx context.Context, client *http.Client, r Request) (*Re
 	req.Header["Idempotency-Key"] = nil
 	resp, err := client.Do(req)
 	if err != nil {
-		return nil, err
+		return nil, redact.Error(err)
 	}
 	if resp.StatusCode != http.StatusOK {
 		defer resp.Body.Close()
 		if resp.StatusCode == http.StatusTooManyRequests {
-			return nil, fmt.Errorf("%s answers %w: %s", req.URL.Redacted(), ErrBusy, e.explain(resp))
+			return nil, redact.Error(fmt.Errorf("%s answers %w: %s", req.URL, ErrBusy, e.explain(resp)))
 		}
-		text := fmt.Sprintf("%s answers %s: %s", req.URL.Redacted(), resp.Status, e.explain(resp))
+		text := redact.Text(fmt.Sprintf("%s answers %s: %s", req.URL, resp.Status, e.explain(resp)))
 		return nil, &StatusError{Code: resp.StatusCode, Rejected: isChallenge(resp.Header), text: text}
 	}
 	return &Response{ReadCloser: resp.Body, Header: resp.Header, url: req.URL}, nil

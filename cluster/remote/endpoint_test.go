@@ -41,7 +41,7 @@ func TestPost(t *testing.T) {
 		require.NoError(t, resp.Close())
 		require.Equal(t, "POST /api application/octet-stream hello", string(body))
 		require.Equal(t, "no", resp.Header.Get("X-Accel-Buffering"))
-		require.Equal(t, strings.Replace(url, "secret", "xxxxx", 1)+"/api", resp.URL())
+		require.Equal(t, strings.Replace(url, "user:secret", "xxxxx", 1)+"/api", resp.URL())
 	}
 	require.Positive(t, calls.Load())
 }
@@ -60,7 +60,7 @@ func TestPostExplainsStatus(t *testing.T) {
 	} {
 		client, url := serve(t, func(w http.ResponseWriter, _ *http.Request) { http.Error(w, tc.body, tc.status) })
 		_, err := testEndpoint.Post(t.Context(), client, Request{URL: url})
-		require.EqualError(t, err, strings.Replace(url, "secret", "xxxxx", 1)+"/api answers "+tc.want)
+		require.EqualError(t, err, strings.Replace(url, "user:secret", "xxxxx", 1)+"/api answers "+tc.want)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/common/config"
 
 	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
+	"github.com/barograph-db/barograph/storage/redact"
 	"github.com/barograph-db/barograph/storage/yamlfile"
 )
 
@@ -54,10 +55,7 @@ func (t *target) parseURL() (*url.URL, *url.Userinfo, error) {
 		} else if text != "" && text == os.Getenv(envURL) {
 			source = envURL
 		}
-		if _, host, found := strings.CutLast(text, "@"); found {
-			text = "<secret>@" + host
-		}
-		return nil, nil, fmt.Errorf("%s: %q is not the address of a server (like %s)", source, text, example)
+		return nil, nil, fmt.Errorf("%s: %q is not the address of a server (like %s)", source, redact.Address(text), example)
 	}
 	user := u.User
 	u.User = nil

@@ -51,7 +51,7 @@ func TestCredentialPrecedence(t *testing.T) {
 		"no user":             {env: env{envPassword: "hunter2"}, fail: "set both"},
 		"token as file":       {env: env{envTokenFile: "hunter2"}, fail: "BAROGRAPH_TOKEN_FILE must name a file"},
 		"invalid token":       {env: env{envToken: "hunter2\nx"}, fail: "invalid header"},
-		"invalid URL":         {env: env{envURL: "htp://u:hunter2@host"}, fail: `BAROGRAPH_URL: "<secret>@host"`},
+		"invalid URL":         {env: env{envURL: "htp://u:hunter2@host"}, fail: `BAROGRAPH_URL: "htp://xxxxx@host"`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Setenv(envURL, server)

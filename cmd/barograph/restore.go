@@ -21,6 +21,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/ingest/feed/backup/restore"
 	"github.com/barograph-db/barograph/storage/coverage"
+	"github.com/barograph-db/barograph/storage/redact"
 )
 
 // restorer is the command restore.
@@ -92,7 +93,7 @@ func (c *restorer) connect(ctx context.Context) (t bulk.Target, err error) {
 	}
 	c.bulk = bulk.NewClient(c.client.URL, c.client.HTTP)
 	if t, err = c.bulk.Describe(ctx); err != nil {
-		return t, fmt.Errorf("the target %s: %w", c.client.URL.Redacted(), err)
+		return t, fmt.Errorf("the target %s: %w", redact.Text(c.client.URL.String()), err)
 	}
 	return t, nil
 }
@@ -172,7 +173,7 @@ func (c *restorer) run(ctx context.Context, s streams) error {
 	}
 
 	var missing []error // why the restore is incomplete
-	fmt.Fprintf(s.out, "Backup:   %s, %s\nTarget:   %s\n", clusterText(cluster), backupTime(backup.Manifest.Time), c.client.URL.Redacted())
+	fmt.Fprintf(s.out, "Backup:   %s, %s\nTarget:   %s\n", clusterText(cluster), backupTime(backup.Manifest.Time), redact.Text(c.client.URL.String()))
 	printPlan(s.out, backup, plan, selection)
 	if len(plan.Deletions) > 0 {
 		fmt.Fprintln(s.out, "These deletions precede the backup. Their samples are left out, unless they were written again:")

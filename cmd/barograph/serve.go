@@ -18,6 +18,7 @@ import (
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/container"
 	"github.com/barograph-db/barograph/cmd/barograph/node"
+	"github.com/barograph-db/barograph/storage/redact"
 )
 
 // One in mutexProfileFraction waits for a lock is recorded for /debug/pprof/mutex.
@@ -45,11 +46,11 @@ func serveCommand(app *kingpin.Application) command {
 	}}
 }
 
-// flagValues returns the flags' values by name, including defaults.
+// flagValues returns the flags' values by name, including defaults, without secrets.
 func flagValues(clause *kingpin.CmdClause) map[string]string {
 	values := map[string]string{}
 	for _, f := range clause.Model().Flags {
-		values[f.Name] = f.Value.String()
+		values[f.Name] = redact.Text(f.Value.String())
 	}
 	return values
 }

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/alecthomas/kingpin/v2"
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/loopback"
@@ -271,4 +272,12 @@ func TestArgumentsOfPrometheus(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, entries, 1)
 	require.Equal(t, "barograph", entries[0].Name())
+}
+
+func TestFlagValuesHaveNoSecrets(t *testing.T) {
+	app := kingpin.New("barograph", "")
+	serve := serveCommand(app)
+	_, err := app.Parse([]string{"serve", "--web.external-url=https://u:hunter2@example.org"})
+	require.NoError(t, err)
+	require.Equal(t, "https://xxxxx@example.org", flagValues(serve.clause)["web.external-url"])
 }

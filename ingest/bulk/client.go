@@ -17,6 +17,7 @@ import (
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/storage/envelope"
 	"github.com/barograph-db/barograph/storage/httpretry"
+	"github.com/barograph-db/barograph/storage/redact"
 )
 
 // ErrUnsupported is returned if the server has no endpoint for chunks.
@@ -97,7 +98,7 @@ func call[T any](c *http.Client, req *http.Request) (data T, _ error) {
 	text := r.Error
 	switch status := resp.StatusCode; {
 	case resp.Request != nil && resp.Request.Method != req.Method:
-		text = "the request was redirected to " + resp.Request.URL.Redacted() + " without its body"
+		text = "the request was redirected to " + redact.Text(resp.Request.URL.String()) + " without its body"
 	case r.Data != nil && (status == http.StatusOK || status == http.StatusBadRequest):
 		return *r.Data, nil
 	case status == http.StatusOK, status == http.StatusNotFound, status == http.StatusMethodNotAllowed, status == http.StatusNotImplemented:

@@ -119,7 +119,7 @@ func tryTarget(ctx context.Context, client *http.Client, req *http.Request, t *j
 
 	resp, err := client.Do(req.WithContext(ctx))
 	if err != nil {
-		return t.Config.RedactError(err)
+		return t.Config.Redactor().Error(err)
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {

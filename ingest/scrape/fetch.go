@@ -48,7 +48,7 @@ func newHTTPClient(c *job.Config, dial func(context.Context, string, string) (ne
 func (c *client) of(t *job.Target) (*http.Client, *http.Request, error) {
 	req, err := http.NewRequest(http.MethodGet, t.URL, http.NoBody)
 	if err != nil {
-		return nil, nil, c.config.RedactError(err)
+		return nil, nil, c.config.Redactor().Error(err)
 	}
 	header := c.headers[t.Timeout]
 	if header == nil {
@@ -139,7 +139,7 @@ func (s *Scraper) fetch(ctx context.Context, v visit, buf *buffer) (body []byte,
 	}
 	resp, err := p.client.Do(p.request.WithContext(ctx))
 	if err != nil {
-		return nil, nil, p.target.Config.RedactError(err)
+		return nil, nil, p.target.Config.Redactor().Error(err)
 	}
 	defer resp.Body.Close()
 	p.own.Store(s.isOwn(p, resp))

@@ -223,6 +223,7 @@ func (s *Scraper) failed(v visit, err error) {
 		}
 	}
 	c := v.plan.target.Config
+	err = c.Redactor().Error(err) // It may quote the response.
 	s.opts.Logger.Debug("Scrape failed", "scrape_pool", c.JobName, "target", v.plan.target, "err", err)
 	s.mu.Lock()
 	log := s.mu.failures[c.ScrapeFailureLogFile]

@@ -8,7 +8,6 @@ import (
 	"reflect"
 	"time"
 
-	"github.com/cespare/xxhash/v2"
 	"github.com/prometheus/prometheus/model/textparse"
 
 	"github.com/barograph-db/barograph/ingest/exposition"
@@ -86,7 +85,7 @@ func (s *Scraper) configure(ctx context.Context) {
 func (p *pool) with(c *job.Config) *pool {
 	next := *p
 	next.config, next.since, next.current = c, time.Now(), false
-	next.sum = xxhash.Sum64String(c.String())
+	next.sum = c.Digest()
 	return &next
 }
 

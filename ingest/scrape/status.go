@@ -107,7 +107,7 @@ func (s *Scraper) Pools() []string {
 // ErrNoPool is returned if there is no job with that name.
 var ErrNoPool = errors.New("scrape pool not found")
 
-// Config returns the configuration of a job as YAML, without secrets, and its relabelling rules.
+// Config returns the configuration of a job as YAML and its relabelling rules, both without secrets.
 func (s *Scraper) Config(name string) (text string, rules []*relabel.Config, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -115,7 +115,7 @@ func (s *Scraper) Config(name string) (text string, rules []*relabel.Config, err
 	if p == nil {
 		return "", nil, fmt.Errorf("%w: %q", ErrNoPool, name)
 	}
-	return p.config.String(), p.config.RelabelConfigs, nil
+	return p.config.String(), p.config.RedactedRules(), nil
 }
 
 // global replaces localhost by the name under which others reach this machine.

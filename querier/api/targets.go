@@ -27,8 +27,7 @@ type Targets struct {
 	// DroppedCounts by scrape pool.
 	DroppedCounts func() map[string]int
 	Pools         func() []string
-	// Config returns the scrape configuration of a pool as YAML, without secrets, and its
-	// relabelling.
+	// Config returns the scrape configuration of a pool as YAML and its relabelling rules, both without secrets.
 	Config func(pool string) (text string, rules []*relabel.Config, err error)
 }
 

@@ -2,10 +2,10 @@ package regions
 
 import (
 	"cmp"
-	"net/url"
 	"slices"
 	"time"
 
+	"github.com/barograph-db/barograph/storage/redact"
 	"github.com/barograph-db/barograph/storage/scope"
 )
 
@@ -19,7 +19,7 @@ type Status struct {
 
 // Link is the state of the connection to a region or to its standby.
 type Link struct {
-	// URLs are those of the configuration, without passwords.
+	// URLs are those of the configuration, without credentials.
 	URLs []string `json:"urls"`
 	// State is "up" or "down", or "unknown" until the first probe has ended.
 	State string `json:"state"`
@@ -49,9 +49,7 @@ func (r *Regions) Status() []Status {
 func (g *region) link() Link {
 	l := Link{URLs: []string{}, State: "unknown", Active: g.isActive()}
 	for _, text := range g.URLs {
-		if u, err := url.Parse(text); err == nil {
-			l.URLs = append(l.URLs, u.Redacted())
-		}
+		l.URLs = append(l.URLs, redact.Text(text))
 	}
 	if o := g.outage.Load(); o != nil {
 		l.State, l.DownSince, l.LastError = "down", o.since.UTC(), o.why.Error()

@@ -49,7 +49,7 @@ func (c *Config) textFor(r *request) string {
 	case c == nil || r.scoped(): // Routes and receivers may name other teams.
 		return "route:\n  receiver: default\nreceivers:\n- name: default\n"
 	case r.user == nil || r.user.Admin:
-		return c.file.String() // without secrets
+		return redactURLs(c.file.String())
 	}
 	shown := config.Config{Route: c.file.Route, MuteTimeIntervals: c.file.MuteTimeIntervals, TimeIntervals: c.file.TimeIntervals}
 	for _, receiver := range c.file.Receivers {

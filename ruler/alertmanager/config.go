@@ -100,7 +100,7 @@ func load(opts *Options, sh *shared, saved *sources) (c *Config, err error) {
 	if err != nil {
 		return nil, err
 	}
-	hidden = findSecrets(doc)
+	hidden = findSecrets(doc, c.sources.Dir)
 	c.secrets, c.clientCertificates = hidden, secretfile.FindClientCertificates(doc, c.sources.Dir)
 	lists := findIntegrationLists(doc)
 	if c.file, err = decode(c.sources.Text, lists); err != nil {

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -462,6 +464,33 @@ func TestEchoedTokenIsHidden(t *testing.T) {
 		r.fire("a")
 		time.Sleep(2 * time.Minute)
 		require.Contains(r.t, r.nodes[0].Status().Failing[0].Err, "Cannot POST /services/<secret>?key=<secret>")
+	})
+}
+
+func TestEchoedURLFromAFileIsHidden(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "url")
+	for _, integration := range []string{"webhook_configs: [{url_file: %s}]", "slack_configs: [{api_url_file: %s}]"} {
+		inRig(t, withReceiver(fmt.Sprintf(integration, path)), func(r *rig) {
+			// The file changes without a reload.
+			require.NoError(r.t, os.WriteFile(path, []byte("http://hooks/services/T0123abcd?key=short\n"), 0o600))
+			r.respondWith(func(w http.ResponseWriter, req *http.Request) bool {
+				http.Error(w, "Cannot POST "+req.URL.RequestURI(), http.StatusNotFound)
+				return false
+			})
+			r.fire("a")
+			time.Sleep(2 * time.Minute)
+			require.Contains(r.t, r.nodes[0].Status().Failing[0].Err, "Cannot POST /services/<secret>?key=<secret>")
+		})
+		require.NoError(t, os.Remove(path))
+	}
+}
+
+func TestStatusHidesTheQueriesOfURLs(t *testing.T) {
+	const oauth = "oauth2: {client_id: a, client_secret: b, token_url: 'http://login/token?key=hunter2'}"
+	inRig(t, withReceiver("webhook_configs: [{url: 'http://hooks/', http_config: {"+oauth+"}}]"), func(r *rig) {
+		status := r.must("", http.MethodGet, "status", "")
+		require.Contains(r.t, status, "http://login/token?key=")
+		require.NotContains(r.t, status, "hunter2")
 	})
 }
 

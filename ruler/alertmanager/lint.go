@@ -123,7 +123,7 @@ func (c *Config) lint(doc *yaml.Node) {
 		}
 	})
 	c.failingTemplates = len(c.Warnings) - before
-	c.checkFiles(doc, "")
+	eachFile(doc, c.sources.Dir, c.checkFile)
 }
 
 // sampleData returns the data of a notification with one ordinary alert.
@@ -163,42 +163,56 @@ func (c *Config) checkTemplateNames(doc *yaml.Node) map[string]bool {
 // freeKeys are the mappings whose keys the user chooses.
 var freeKeys = []string{"route", "inhibit_rules", "labels", "details", "payload", "fields", "custom_fields", "attributes", "metadata", "headers"}
 
-// checkFiles warns of the files below a node that can't be opened, or are not text. Relative paths start from dir, or else the working directory.
-func (c *Config) checkFiles(n *yaml.Node, dir string) {
-	if n.Kind != yaml.MappingNode {
-		for _, child := range n.Content {
-			c.checkFiles(child, dir)
-		}
-		return
-	}
-	for pair := range slices.Chunk(n.Content, 2) {
-		switch key, value := pair[0].Value, pair[1]; {
-		case slices.Contains(freeKeys, key):
-		case key == "http_config" || isRobotKey(key):
-			c.checkFiles(value, c.sources.Dir)
-		case strings.HasSuffix(key, "_file") || key == "files":
-			eachText(value, key, func(_ string, path *yaml.Node) { c.checkFile(key, path, dir) })
-		default:
-			c.checkFiles(value, dir)
-		}
-	}
+// namedFile is a file that the configuration names.
+type namedFile struct {
+	key, path string
+	line      int
 }
 
-func (c *Config) checkFile(key string, path *yaml.Node, dir string) {
-	if path.Value == "" {
+// eachFile visits the files that a document names. Relative paths begin in configDir for HTTP clients and robots, and otherwise in the
+// working directory.
+func eachFile(doc *yaml.Node, configDir string, visit func(namedFile)) {
+	var walk func(n *yaml.Node, dir string)
+	walk = func(n *yaml.Node, dir string) {
+		if n.Kind != yaml.MappingNode {
+			for _, child := range n.Content {
+				walk(child, dir)
+			}
+			return
+		}
+		for pair := range slices.Chunk(n.Content, 2) {
+			switch key, value := pair[0].Value, pair[1]; {
+			case slices.Contains(freeKeys, key):
+			case key == "http_config" || isRobotKey(key):
+				walk(value, configDir)
+			case strings.HasSuffix(key, "_file") || key == "files":
+				eachText(value, key, func(_ string, path *yaml.Node) {
+					visit(namedFile{key: key, path: commonconfig.JoinDir(dir, path.Value), line: path.Line})
+				})
+			default:
+				walk(value, dir)
+			}
+		}
+	}
+	walk(doc, "")
+}
+
+// checkFile warns of a file that can't be opened, or is not text.
+func (c *Config) checkFile(file namedFile) {
+	if file.path == "" {
 		return
 	}
 	// Without the flag, a named pipe would block.
-	f, err := os.OpenFile(commonconfig.JoinDir(dir, path.Value), os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	f, err := os.OpenFile(file.path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {
-		c.warn("line %d: %s: %v", path.Line, key, err)
+		c.warn("line %d: %s: %v", file.line, file.key, err)
 		return
 	}
 	defer f.Close()
 	if info, err := f.Stat(); err == nil && (info.IsDir() || info.Mode().IsRegular() && info.Size() == 0) {
-		c.warn("line %d: %s: %s is empty, or a directory", path.Line, key, f.Name())
+		c.warn("line %d: %s: %s is empty, or a directory", file.line, file.key, f.Name())
 	}
 	if err := secretfile.CheckFile(f.Name()); err != nil {
-		c.warn("line %d: %s: %v", path.Line, key, err)
+		c.warn("line %d: %s: %v", file.line, file.key, err)
 	}
 }

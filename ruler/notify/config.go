@@ -15,6 +15,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/discover"
 	"github.com/barograph-db/barograph/cluster/discover/kinds"
+	"github.com/barograph-db/barograph/storage/redact"
 	"github.com/barograph-db/barograph/storage/yamlfile"
 )
 
@@ -109,7 +110,7 @@ func isScheme(s string) bool { return strings.EqualFold(s, "http") || strings.Eq
 // checkAddress rejects URLs with an explanation.
 func checkAddress(addr string) error {
 	if addr == "" || strings.Contains(addr, "/") {
-		return fmt.Errorf("target %q is not HOST:PORT; the keys scheme and path_prefix set the rest of the URL", addr)
+		return fmt.Errorf("target %q is not HOST:PORT; the keys scheme and path_prefix set the rest of the URL", redact.Address(addr))
 	}
 	return nil
 }

@@ -245,7 +245,7 @@ func (n *Notifier) senderLocked(at place, s *set) *sender {
 		n.mu.senders[at] = r
 	}
 	r.gone = false
-	r.target.Store(&target{client: s.client, timeout: time.Duration(s.config.Timeout)})
+	r.target.Store(&target{client: s.client, timeout: time.Duration(s.config.Timeout), settings: &s.config.HTTPClient})
 	n.sendLocked(r)
 	return r.sender
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/pem"
 	"fmt"
 	"io"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -375,5 +376,21 @@ alerting:
 `, ca, server.Listener.Addr()), func(n *Notifier, _ *prometheus.Registry) {
 		n.Send([]Alert{firing("x")})
 		require.Equal(t, "Bearer secret", <-got)
+	})
+}
+
+func TestErrorsHaveNoSecrets(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		net := newNetwork()
+		net.up(t, "a:1", func(w http.ResponseWriter, _ *http.Request) {
+			http.Error(w, "unknown token hunter2", http.StatusBadRequest)
+		})
+		var log strings.Builder
+		const text = "alerting: {alertmanagers: [{authorization: {credentials: hunter2}, static_configs: [{targets: ['a:1']}]}]}"
+		with(t, Options{Dial: net.dial, Logger: slog.New(slog.NewTextHandler(&log, nil))}, text, func(n *Notifier, _ *prometheus.Registry) {
+			n.Send([]Alert{firing("x")})
+			synctest.Wait()
+		})
+		require.Contains(t, log.String(), "unknown token <secret>")
 	})
 }

@@ -9,6 +9,11 @@ import (
 	"net/http"
 	"strings"
 	"time"
+
+	"github.com/prometheus/common/config"
+
+	"github.com/barograph-db/barograph/storage/redact"
+	"github.com/barograph-db/barograph/storage/secretfile"
 )
 
 // Limits for reading a response: for its text, and for draining it so that the connection can be reused.
@@ -21,6 +26,8 @@ const (
 type target struct {
 	client  *http.Client
 	timeout time.Duration
+	// settings are those of the client.
+	settings *config.HTTPClientConfig
 }
 
 // refusal is a response that a retry would not change.
@@ -48,7 +55,7 @@ func (t *target) post(ctx context.Context, url string, batch []*entry, plain boo
 	req.Header.Set("Content-Type", "application/json")
 	resp, err := t.client.Do(req)
 	if err != nil {
-		return err
+		return redact.Error(err)
 	}
 	defer resp.Body.Close()
 	text, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswerText))
@@ -58,7 +65,7 @@ func (t *target) post(ctx context.Context, url string, batch []*entry, plain boo
 		}
 		return nil
 	}
-	return judge(resp.StatusCode, string(text))
+	return judge(resp.StatusCode, redact.Redactor{Secrets: secretfile.Secrets(t.settings)}.Text(string(text)))
 }
 
 // judge returns the meaning of a response other than 2xx.

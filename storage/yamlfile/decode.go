@@ -10,6 +10,8 @@ import (
 
 	yamlv2 "go.yaml.in/yaml/v2"
 	"go.yaml.in/yaml/v3"
+
+	"github.com/barograph-db/barograph/storage/redact"
 )
 
 // Decode decodes a node of the file into out, a pointer. Unknown keys are errors. The returned error joins all errors,
@@ -125,7 +127,7 @@ func (c *check) fields(n *yaml.Node, typ reflect.Type, path string) {
 		typ, ok := known[key.Value]
 		shown := key.Value
 		if name, _, cut := strings.Cut(shown, ":"); cut && SecretKey(name) { // A space is missing before the value.
-			shown = name + ":" + Redacted
+			shown = name + ":" + redact.Mark
 		}
 		switch below := strings.TrimPrefix(path+"."+key.Value, "."); {
 		case ok:

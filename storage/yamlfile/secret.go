@@ -8,6 +8,7 @@ import (
 	"golang.org/x/text/encoding/charmap"
 
 	"github.com/barograph-db/barograph/storage/excerpt"
+	"github.com/barograph-db/barograph/storage/redact"
 )
 
 // secretWords are parts of keys whose values may be secrets. The list hides too much rather than too little: values of
@@ -55,10 +56,11 @@ func (f *File) quoted(line int, why string) *Error {
 
 // secret reports whether a line may have a secret: because of a word in it, or because of a key above it.
 func (f *File) secret(line int) bool {
-	text := strings.ToLower(f.line(line))
-	if strings.Contains(text, "://") && strings.Contains(text, "@") {
+	text := f.line(line)
+	if redact.Text(text) != text {
 		return true
 	}
+	text = strings.ToLower(text)
 	word := func(r rune) bool { return r != '_' && (r < 'a' || r > 'z') }
 	for w := range strings.FieldsFuncSeq(text, word) {
 		if SecretKey(w) {

@@ -36,19 +36,19 @@ const maxFileBytes = 16 << 20
 // File is the configuration file: prometheus.yml's own syntax, and everything of Barograph's own
 // under one key. It is immutable once loaded. docs/reference/configuration.md explains each key.
 type File struct {
-	Global            Global             `yaml:"global"`
-	Runtime           Runtime            `yaml:"runtime,omitempty"`
-	Alerting          Section            `yaml:"alerting,omitempty"`
-	RuleFiles         []string           `yaml:"rule_files,omitempty"`
-	ScrapeConfigFiles []string           `yaml:"scrape_config_files,omitempty"`
-	ScrapeConfigs     Section            `yaml:"scrape_configs,omitempty"`
-	Storage           Section            `yaml:"storage,omitempty"`
-	Tracing           Section            `yaml:"tracing,omitempty"`
-	RemoteWrite       RemoteWriteSection `yaml:"remote_write,omitempty"`
-	RemoteRead        Section            `yaml:"remote_read,omitempty"`
-	OTLP              Section            `yaml:"otlp,omitempty"`
-	Receive           Section            `yaml:"receive_relabel_configs,omitempty"`
-	Barograph         Barograph          `yaml:"barograph"`
+	Global            Global    `yaml:"global"`
+	Runtime           Runtime   `yaml:"runtime,omitempty"`
+	Alerting          Section   `yaml:"alerting,omitempty"`
+	RuleFiles         []string  `yaml:"rule_files,omitempty"`
+	ScrapeConfigFiles []string  `yaml:"scrape_config_files,omitempty"`
+	ScrapeConfigs     Section   `yaml:"scrape_configs,omitempty"`
+	Storage           Section   `yaml:"storage,omitempty"`
+	Tracing           Section   `yaml:"tracing,omitempty"`
+	RemoteWrite       Section   `yaml:"remote_write,omitempty"`
+	RemoteRead        Section   `yaml:"remote_read,omitempty"`
+	OTLP              Section   `yaml:"otlp,omitempty"`
+	Receive           Section   `yaml:"receive_relabel_configs,omitempty"`
+	Barograph         Barograph `yaml:"barograph"`
 
 	unused []string
 	// noName says that rule_files has an entry without a name, as templates leave it. Like Prometheus, a node starts with it.

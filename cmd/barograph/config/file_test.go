@@ -110,6 +110,21 @@ func TestPrometheusFile(t *testing.T) {
 	require.Equal(t, shown, again.String())
 }
 
+func TestShownFileHasNoSecretsInURLsOrRules(t *testing.T) {
+	f, err := parseFile("f.yml", []byte(`
+scrape_configs:
+- job_name: a
+  http_sd_configs: [{url: 'http://sd/?sig=hunter2'}]
+  oauth2: {client_id: a, client_secret: b, token_url: 'http://login/?key=hunter2'}
+  relabel_configs: [{target_label: __param_token, replacement: hunter2}, {target_label: __param_module, replacement: http_2xx}]
+remote_write: [{url: 'http://a/write?hunter2hunter2'}]
+`))
+	require.NoError(t, err)
+	require.NotContains(t, f.String(), "hunter2")
+	require.Contains(t, f.String(), "http://sd/?sig=<secret>")
+	require.Contains(t, f.String(), "http_2xx")
+}
+
 // Jobs inherit of global, and of Prometheus' features.
 func TestJobs(t *testing.T) {
 	read := func(text string, r fileReader) (*File, error) {

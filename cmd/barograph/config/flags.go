@@ -14,6 +14,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/trust"
 	"github.com/barograph-db/barograph/cmd/barograph/access"
 	"github.com/barograph-db/barograph/cmd/barograph/internal/fitness"
+	"github.com/barograph-db/barograph/storage/redact"
 	"github.com/barograph-db/barograph/storage/wal"
 )
 
@@ -318,6 +319,12 @@ func (c *Flags) EnsureDefaults() error {
 	c.Cluster.Join = split(c.Cluster.Join)
 	if u, err := url.Parse(c.Web.ExternalURL); err == nil {
 		c.Web.RoutePrefix = cmp.Or(c.Web.RoutePrefix, u.Path)
+
+		// Every link begins with this URL, so it must have no secrets. Links continue its path, and have no use for its query.
+		if u.User != nil || u.RawQuery != "" {
+			u.User, u.RawQuery = nil, ""
+			c.Web.ExternalURL = u.String()
+		}
 	}
 	c.Web.RoutePrefix = "/" + strings.Trim(c.Web.RoutePrefix, "/")
 	return nil
@@ -329,7 +336,7 @@ func (c *Flags) Validate() error {
 		return fmt.Errorf("--storage.wal-sync: %w", err)
 	}
 	if u, err := url.Parse(c.Web.ExternalURL); c.Web.ExternalURL != "" && (err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https") {
-		return fmt.Errorf("--web.external-url: %q is not a URL (like https://barograph.example.org)", c.Web.ExternalURL)
+		return fmt.Errorf("--web.external-url: %q is not a URL (like https://barograph.example.org)", redact.Address(c.Web.ExternalURL))
 	}
 	switch {
 	case c.Rules.MaxConcurrentEvals < 0:

@@ -46,3 +46,13 @@ func TestGraceIsALimitIfGiven(t *testing.T) {
 		require.Equal(t, given, cfg.Rules.GraceGiven, flag)
 	}
 }
+
+func TestExternalURLHasNoSecrets(t *testing.T) {
+	var c Flags
+	c.Web.ExternalURL = "https://u:hunter2@example.org/prefix?key=hunter2"
+	require.NoError(t, c.EnsureDefaults())
+	require.Equal(t, "https://example.org/prefix", c.Web.ExternalURL)
+
+	c.Web.ExternalURL = "htps://u:hunter2@example.org"
+	require.ErrorContains(t, c.Validate(), `"htps://xxxxx@example.org" is not a URL`)
+}

@@ -4,13 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
-
-	"go.yaml.in/yaml/v3"
 
 	"github.com/barograph-db/barograph/ingest/feed/sender"
 	"github.com/barograph-db/barograph/ingest/feed/sender/client"
-	"github.com/barograph-db/barograph/storage/yamlfile"
 )
 
 // RemoteWrite is barograph.remote_write. A reload changes it.
@@ -18,28 +14,6 @@ type RemoteWrite struct {
 	// Enabled turns the top-level key remote_write on or off. By default it is on, except in a cluster or data directory
 	// that was created by a release that ignored the key.
 	Enabled *bool `yaml:"enabled,omitempty"`
-}
-
-// RemoteWriteSection is the top-level key remote_write.
-type RemoteWriteSection struct{ Section }
-
-// MarshalYAML also hides the query of each URL, where some services expect a token.
-func (s RemoteWriteSection) MarshalYAML() (any, error) {
-	if s.IsZero() {
-		return nil, nil
-	}
-	n := yamlfile.Redact(s.node)
-	hideQueries(n)
-	return n, nil
-}
-
-func hideQueries(n *yaml.Node) {
-	if address, _, ok := strings.Cut(n.Value, "?"); ok && strings.Contains(address, "://") {
-		n.Value = address + "?" + yamlfile.Redacted
-	}
-	for _, item := range n.Content {
-		hideQueries(item)
-	}
 }
 
 // readRemoteWrite parses the entries of remote_write. An invalid entry is no error of the file.

@@ -54,7 +54,7 @@ func (n *Node) targets(p peers.Peers) api.Targets {
 	}
 }
 
-// redactTargets hides secret parameters. Nodes send each other whole URLs, which identify the targets, so this is done by
+// redactTargets hides secrets. Nodes send each other whole URLs, which identify the targets, so this is done by
 // the node that answers the client.
 func (n *Node) redactTargets(targets []api.Target) []api.Target {
 	jobs := map[string]*job.Config{}
@@ -64,7 +64,8 @@ func (n *Node) redactTargets(targets []api.Target) []api.Target {
 	for i := range targets {
 		t := &targets[i]
 		c := jobs[t.ScrapePool] // nil if only another node has the job
-		t.ScrapeURL, t.GlobalURL, t.LastError = c.Redact(t.ScrapeURL), c.Redact(t.GlobalURL), c.Redact(t.LastError)
+		r := c.Redactor()
+		t.ScrapeURL, t.GlobalURL, t.LastError = r.Text(t.ScrapeURL), r.Text(t.GlobalURL), r.Text(t.LastError)
 		t.DiscoveredLabels = c.RedactLabels(t.DiscoveredLabels)
 	}
 	return targets

@@ -19,6 +19,7 @@ import (
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/httpretry"
+	"github.com/barograph-db/barograph/storage/redact"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -99,7 +100,7 @@ func Open(ctx context.Context, opts Options) (*Source, error) {
 		err = s.prepareBarograph(ctx)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("the source %s: %w", opts.URL.Redacted(), err)
+		return nil, fmt.Errorf("the source %s: %w", redact.Text(opts.URL.String()), err)
 	}
 
 	s.retryTimeout = opts.RetryTimeout
@@ -174,7 +175,7 @@ func isOutage(err error) bool {
 }
 
 // String says how the source is read.
-func (s *Source) String() string { return s.opts.URL.Redacted() + " by " + s.protocol }
+func (s *Source) String() string { return redact.Text(s.opts.URL.String()) + " by " + s.protocol }
 
 // RemovedLabels returns the external labels that are removed from the series.
 func (s *Source) RemovedLabels() labels.Labels { return s.external }

@@ -4,6 +4,7 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/cespare/xxhash/v2"
 	"github.com/prometheus/common/config"
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/discovery"
@@ -12,6 +13,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/barograph-db/barograph/cluster/discover/kinds"
+	"github.com/barograph-db/barograph/storage/redact"
 	"github.com/barograph-db/barograph/storage/yamlfile"
 )
 
@@ -102,6 +104,19 @@ func (c *Config) setDirectory(dir string) {
 
 // String returns the configuration as YAML, without secrets.
 func (c *Config) String() string {
+	shown := *c
+	shown.RelabelConfigs = c.RedactedRules()
+	return shown.format(c.secretLabels().show) // Static targets have the names of their labels as keys.
+}
+
+// Digest returns a hash that nodes compare before they share targets. It leaves out credentials, but covers the queries of URLs,
+// which may select the targets of a discovery.
+func (c *Config) Digest() uint64 {
+	return xxhash.Sum64String(c.format(func(_, value string) string { return redact.Credentials(value) }))
+}
+
+// format returns the configuration as YAML. It hides the values of secret keys, and passes all others through show.
+func (c *Config) format(show func(key, value string) string) string {
 	text, err := yamlv2.Marshal(c)
 	if err != nil {
 		return "" // All known kinds of discovery can be marshalled.
@@ -111,15 +126,15 @@ func (c *Config) String() string {
 		return ""
 	}
 	// Marshalling hides known secrets. URLs, headers and parameters may have others.
-	shown := yamlfile.Redact(doc.Content[0])
+	shown := yamlfile.RedactWith(doc.Content[0], show)
 	for i := 0; i+1 < len(shown.Content); i += 2 {
 		if shown.Content[i].Value != "params" {
 			continue
 		}
 		params, given := shown.Content[i+1].Content, doc.Content[0].Content[i+1].Content
 		for k := 0; k+1 < len(params); k += 2 {
-			if !c.secretParam(params[k].Value) {
-				params[k+1] = yamlfile.Redact(given[k+1])
+			if c.publicParam(params[k].Value) {
+				params[k+1] = yamlfile.RedactWith(given[k+1], show)
 			}
 		}
 	}

@@ -11,8 +11,8 @@
 //
 // # Secrets
 //
-// Values in params may be tokens. They end up in a target's URL, its __param_ labels and the errors of its scrapes. Whatever
-// shows one of these must pass it through Config.Redact, RedactLabels or RedactError.
+// Parameters may be tokens, and any label or relabelling rule may have a URL with a password. They end up in a target's URL and in
+// the errors of its scrapes. Whatever shows one of these must use Config.Redactor, RedactLabels or RedactedRules.
 //
 // # Scrape times
 //

@@ -16,6 +16,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/relabel"
 
+	"github.com/barograph-db/barograph/storage/redact"
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/yamlfile"
 )
@@ -225,7 +226,7 @@ func duration(b *labels.Builder, label string) (time.Duration, error) {
 // checkAddress rejects URLs with an explanation.
 func checkAddress(address string) error {
 	if strings.Contains(address, "/") {
-		return fmt.Errorf("target %q is not HOST:PORT; the keys scheme and metrics_path set the rest of the URL", address)
+		return fmt.Errorf("target %q is not HOST:PORT; the keys scheme and metrics_path set the rest of the URL", redact.Address(address))
 	}
 	return nil
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/common/config"
 	"github.com/prometheus/common/model"
 
+	"github.com/barograph-db/barograph/storage/redact"
 	"github.com/barograph-db/barograph/storage/secretfile"
 )
 
@@ -142,7 +143,8 @@ func (r *Robot) Send(ctx context.Context, m Message) error {
 		u.RawQuery = query.Encode()
 	}
 	if err := r.post(ctx, u, body); err != nil {
-		return errors.New(redact(err.Error(), u))
+		// Services and proxies quote the URL, or its token.
+		return errors.New(redact.Redactor{Secrets: []string{u.String()}}.Text(err.Error()))
 	}
 	return nil
 }
@@ -179,19 +181,4 @@ func (r *Robot) post(ctx context.Context, u *url.URL, body map[string]any) error
 		return errors.New("the response is not that of a robot; check the URL and any proxy")
 	}
 	return nil
-}
-
-// redact removes the parts of a URL that may be its token from a text, since services and proxies quote them.
-func redact(text string, u *url.URL) string {
-	const minToken = 12
-	parts := strings.Split(u.Path, "/")
-	for _, values := range u.Query() {
-		parts = append(parts, values...)
-	}
-	for _, part := range parts {
-		if len(part) >= minToken {
-			text = strings.ReplaceAll(text, part, "<secret>")
-		}
-	}
-	return text
 }

@@ -20,13 +20,15 @@ import (
 	"github.com/barograph-db/barograph/storage/backoff"
 	"github.com/barograph-db/barograph/storage/excerpt"
 	"github.com/barograph-db/barograph/storage/httpretry"
+	"github.com/barograph-db/barograph/storage/redact"
+	"github.com/barograph-db/barograph/storage/secretfile"
 )
 
 const (
 	// maxErrorBytes bounds the text that an error takes from a response.
 	maxErrorBytes = 512
-	// maxDrainBytes is how much more of a response is read so that its connection can be reused.
-	maxDrainBytes = 64 << 10
+	// maxBodyBytes is how much of a response is read, so that its connection can be reused.
+	maxBodyBytes = 64 << 10
 	// maxRetryAfter bounds the pause that a receiver can ask for, so that a wrong clock does not stop sending for days.
 	maxRetryAfter = 10 * time.Minute
 )
@@ -61,7 +63,7 @@ func (c *Client) attempt(ctx context.Context, req *request, retries int) outcome
 	return o
 }
 
-// response is an HTTP response with the beginning of its body.
+// response is an HTTP response with the beginning of its body, unless it is a success.
 type response struct {
 	status int
 	header http.Header
@@ -80,7 +82,7 @@ func (c *Client) post(parent context.Context, body []byte, retries int) (respons
 
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.config.entry.URL, bytes.NewReader(body))
 	if err != nil {
-		return response{}, transportError(err)
+		return response{}, c.transportError(err)
 	}
 	req.Header = c.header.Clone()
 	if id := c.opts.ClusterID(); id != "" {
@@ -97,21 +99,37 @@ func (c *Client) post(parent context.Context, body []byte, retries int) (respons
 	case ctx.Err() != nil:
 		return response{}, fmt.Errorf("the receiver did not respond within the remote_timeout of %s", timeout)
 	default:
-		return response{}, transportError(err)
+		return response{}, c.transportError(err)
 	}
+
 	// The status decides, even if the body is cut off.
-	text, _ := io.ReadAll(io.LimitReader(resp.Body, maxErrorBytes))
-	_, _ = io.CopyN(io.Discard, resp.Body, maxDrainBytes)
+	text, _ := io.ReadAll(io.LimitReader(resp.Body, maxBodyBytes))
 	_ = resp.Body.Close()
-	return response{status: resp.StatusCode, header: resp.Header, text: string(text)}, nil
+	r := response{status: resp.StatusCode, header: resp.Header}
+	if resp.StatusCode/100 != 2 {
+		r.text = c.quote(string(text))
+	}
+	return r, nil
 }
 
-// transportError returns a bounded, printable error without the URL, whose query may contain a token.
-func transportError(err error) error {
+// transportError returns an error without the URL, which the destination's ID already names.
+func (c *Client) transportError(err error) error {
 	if u, ok := errors.AsType[*url.Error](err); ok {
 		err = u.Err
 	}
-	return errors.New(printable(excerpt.Head(err.Error(), maxErrorBytes, "")))
+	return errors.New(c.quote(err.Error()))
+}
+
+// quote returns the beginning of a receiver's text as one printable line without secrets.
+func (c *Client) quote(text string) string {
+	secrets := secretfile.Secrets(c.config.entry)
+	for name, value := range c.config.entry.Headers {
+		// The name of a tenant is needed to understand an error.
+		if !strings.EqualFold(name, "X-Scope-OrgID") {
+			secrets = append(secrets, value)
+		}
+	}
+	return printable(excerpt.Head(redact.Redactor{Secrets: secrets}.Text(text), maxErrorBytes, ""))
 }
 
 // printable returns s as one line of valid UTF-8 without control characters.
@@ -169,7 +187,7 @@ func (r response) conflict() bool {
 
 func (r response) error(advice string) error {
 	status := strings.TrimSpace(strconv.Itoa(r.status) + " " + http.StatusText(r.status))
-	if text := strings.TrimSpace(printable(r.text)); text != "" {
+	if text := strings.TrimSpace(r.text); text != "" {
 		status += ": " + text
 	}
 	return fmt.Errorf("the receiver returned HTTP status %s%s", status, advice)

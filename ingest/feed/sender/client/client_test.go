@@ -296,3 +296,20 @@ func TestHeadersStayWithTheirHost(t *testing.T) {
 	}
 	require.Equal(t, []string{"abBearer c", "abBearer c", "", ""}, sent)
 }
+
+func TestErrorsHaveNoSecrets(t *testing.T) {
+	dir := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "token"), []byte("from-a-file"), 0o600))
+	const keys = "url: http://first/write?db=a&key=0123abcd\nheaders: {X-Key: sesame, X-Scope-OrgID: payments}\nauthorization: {credentials_file: token}"
+	for body, want := range map[string]string{
+		"Cannot POST /write?key=1":                                         "Cannot POST /write?key=<secret>",
+		"unknown key 0123abcd":                                             "unknown key <secret>",
+		"payments has neither sesame nor from-a-file":                      "payments has neither <secret> nor <secret>",
+		strings.Repeat(".", maxErrorBytes-len("<secret>")) + "from-a-file": ".<secret>",
+	} {
+		c := newReceiver(t, respond(http.StatusNotFound, body)).client(t, configOf(t, keys, dir), Options{})
+		result, err := c.Send(t.Context(), slices.Values(threeSamples(c)))
+		require.NoError(t, err)
+		require.ErrorContains(t, result.Rejection, want)
+	}
+}

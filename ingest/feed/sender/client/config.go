@@ -130,7 +130,7 @@ func (c *Config) ID() string { return c.id }
 func (c *Config) Variant() string { return c.variant }
 
 // RedactedURL returns the URL without the user, the password and the query, where some services expect a token.
-func (c *Config) RedactedURL() string { return redactURL(c.entry.URL) }
+func (c *Config) RedactedURL() string { return baseURL(c.entry.URL) }
 
 // Equal reports whether both were parsed from the same text, apart from comments and layout, and have the same external
 // labels.
@@ -231,7 +231,7 @@ func withLine(err error, line int) error {
 func entryID(n *yaml.Node) string {
 	id := scalar(lookup(n, "name"))
 	if id == "" {
-		id = redactURL(scalar(lookup(n, "url")))
+		id = baseURL(scalar(lookup(n, "url")))
 	}
 	if len(id) > maxIDBytes || printable(id) != id {
 		return ""
@@ -277,8 +277,8 @@ func scalar(n *yaml.Node) string {
 	return n.Value
 }
 
-// redactURL returns "" unless s is a valid HTTP or HTTPS URL.
-func redactURL(s string) string {
+// baseURL returns the scheme, the host and the path of a valid HTTP or HTTPS URL, and otherwise "".
+func baseURL(s string) string {
 	u, err := url.Parse(s)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
 		return ""

@@ -3,13 +3,13 @@ package site
 import (
 	"cmp"
 	"fmt"
-	"net/url"
 	"slices"
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/sitestatus"
 	"github.com/barograph-db/barograph/ingest/feed/standby"
 	"github.com/barograph-db/barograph/storage/coverage"
+	"github.com/barograph-db/barograph/storage/redact"
 )
 
 // Report describes the role of this site for its operators. It must have barograph.follow.
@@ -20,11 +20,11 @@ func (s *Site) Report() *sitestatus.Report {
 		Unmerged: m.Site.Resigned != 0, BacklogSeconds: int64(m.BacklogLength().Seconds()), PromotionRisk: s.promotionRisk(m, v),
 	}
 	for _, text := range s.watcher.settings().URLs {
-		r.Follows = append(r.Follows, withoutCredentials(text))
+		r.Follows = append(r.Follows, redact.Text(text))
 	}
 	for _, o := range v.sites {
 		r.Sites = append(r.Sites, sitestatus.OtherSite{
-			Name: o.Name, URL: withoutCredentials(o.urls[0]), Primary: o.Primary, Term: o.Term, Drill: o.Primary && o.Drill,
+			Name: o.Name, URL: redact.Text(o.urls[0]), Primary: o.Primary, Term: o.Term, Drill: o.Primary && o.Drill,
 			Active: o.Active, Silent: o.Silent, Reaches: slices.Contains(o.Reaches, s.opts.ClusterID()),
 			LagSeconds: int64(o.Lag.Seconds()), EverySeconds: int64(o.Every.Seconds()),
 		})
@@ -108,17 +108,9 @@ func (s *Site) lastError(m standby.Cursor, v view) error {
 // PrimaryURL returns a URL of the site that this standby follows, or "".
 func (s *Site) PrimaryURL() string {
 	if primary := s.watcher.view().source(s.cursor()); primary != nil {
-		return withoutCredentials(primary.urls[0])
+		return redact.Text(primary.urls[0])
 	}
 	return ""
-}
-
-func withoutCredentials(text string) string {
-	u, err := url.Parse(text)
-	if err != nil {
-		return ""
-	}
-	return u.Redacted()
 }
 
 // manualSteps are what is left to do after a promotion if the former primary cannot switch by itself.

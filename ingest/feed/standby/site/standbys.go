@@ -7,6 +7,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/sitestatus"
 	"github.com/barograph-db/barograph/ingest/feed/standby"
+	"github.com/barograph-db/barograph/storage/redact"
 )
 
 // maxFollowed is the length of standby.Site.Followed.
@@ -29,7 +30,7 @@ func (w *watcher) silentStandbys(v view, active bool) (silent []sitestatus.Silen
 
 		seen[last.ID] = true
 		silent = append(silent, sitestatus.SilentStandby{
-			Name: last.Name, URL: withoutCredentials(url), Error: p.err.Error(), Rejects: p.rejected,
+			Name: last.Name, URL: redact.Text(url), Error: p.err.Error(), Rejects: p.rejected,
 		})
 	}
 
