@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"reflect"
-	"strings"
 	"time"
 
 	"github.com/prometheus/common/config"
@@ -16,7 +14,6 @@ import (
 
 	_ "github.com/barograph-db/barograph/cluster/discover/kinds" // needed to decode configurations
 	"github.com/barograph-db/barograph/storage/backoff"
-	"github.com/barograph-db/barograph/storage/secretfile"
 )
 
 // Options of a discovery.
@@ -142,30 +139,7 @@ func (s *starter) start(metrics discovery.DiscovererMetrics) (discovery.Discover
 		client = append(client, config.WithDialContextFunc(s.options.Dial))
 	}
 	logger := slog.New(errorLog{s.options.Logger.Handler(), s.health})
-	return s.withSecrets().NewDiscoverer(discovery.DiscovererOptions{
+	return s.withSafeClient().NewDiscoverer(discovery.DiscovererOptions{
 		Logger: logger, HTTPClientOptions: client, SetName: s.options.Set, Metrics: metrics,
 	})
-}
-
-// withSecrets returns the configuration with the contents of those files of passwords and tokens that the library would
-// misread. Each kind that uses HTTP has a field HTTPClientConfig.
-func (s *starter) withSecrets() discovery.Config {
-	v := reflect.ValueOf(s.config)
-	if v.Kind() != reflect.Pointer || v.Elem().Kind() != reflect.Struct {
-		return s.config
-	}
-	copied := reflect.New(v.Elem().Type())
-	copied.Elem().Set(v.Elem())
-	field := copied.Elem().FieldByName("HTTPClientConfig")
-	if !field.IsValid() || field.Type() != reflect.TypeFor[config.HTTPClientConfig]() {
-		return s.config
-	}
-	client, paths := secretfile.Inline(field.Interface().(config.HTTPClientConfig))
-	if len(paths) == 0 {
-		return s.config
-	}
-	s.options.Logger.Warn("A file with credentials for service discovery has a byte-order mark or is UTF-16, so changes to it "+
-		"need a restart; save it as plain UTF-8", "files", strings.Join(paths, ", "))
-	field.Set(reflect.ValueOf(client))
-	return copied.Interface().(discovery.Config)
 }

@@ -8,13 +8,16 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"reflect"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
+	"github.com/prometheus/common/config"
 	"github.com/prometheus/prometheus/discovery"
 	"github.com/prometheus/prometheus/discovery/targetgroup"
 	"github.com/stretchr/testify/require"
@@ -128,4 +131,33 @@ func wait(r *http.Request) {
 	if r.URL.Query().Get("index") == "7" {
 		<-r.Context().Done()
 	}
+}
+
+func TestHeadersFollowNoRedirectToAnotherHost(t *testing.T) {
+	// The server is the proxy of all hosts.
+	proxy := httptest.NewServer(http.RedirectHandler("http://other/", http.StatusTemporaryRedirect))
+	defer proxy.Close()
+	c := parseConfig(t, "http_sd_configs: [{url: 'http://first/', http_headers: {X-Key: {secrets: [a]}}, proxy_url: '"+proxy.URL+"'}]")
+
+	ctx, stop := context.WithCancel(t.Context())
+	metrics := NewMetrics(nil)
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer stop()
+	running.Go(func() { Run(ctx, New(c, Options{Metrics: metrics}), func([]*targetgroup.Group) {}) })
+
+	require.Eventually(t, func() bool { return len(metrics.Failures()) > 0 }, time.Minute, time.Millisecond)
+	require.Contains(t, metrics.Failures()[0].Reason, "a redirect to another host is not followed")
+}
+
+func TestEmbeddedClientIsChanged(t *testing.T) {
+	type Role struct{ HTTPClientConfig config.HTTPClientConfig }
+	type cloud struct{ *Role }
+	original := &cloud{&Role{}}
+	changed := withClient(reflect.ValueOf(original), func(c config.HTTPClientConfig) config.HTTPClientConfig {
+		c.FollowRedirects = true
+		return c
+	})
+	require.True(t, changed.Interface().(*cloud).HTTPClientConfig.FollowRedirects)
+	require.False(t, original.HTTPClientConfig.FollowRedirects)
 }

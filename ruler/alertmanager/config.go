@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	htmltemplate "html/template"
+	"iter"
 	"log/slog"
 	"path/filepath"
 	"reflect"
@@ -107,6 +108,7 @@ func load(opts *Options, sh *shared, saved *sources) (c *Config, err error) {
 		return nil, yamlfile.NameOddSpaces(c.sources.Text, err)
 	}
 	setDirectory(c.file, c.sources.Dir)
+	confineHeaders(c.file)
 
 	if saved == nil {
 		if c.Warnings, err = c.sources.readTemplates(c.file.Templates); err != nil {
@@ -218,12 +220,30 @@ func setDirectory(c *config.Config, dir string) {
 		c.Templates[i] = commonconfig.JoinDir(dir, path)
 	}
 	c.Global.HTTPConfig.SetDirectory(dir)
-	for _, r := range c.Receivers {
-		for _, list := range reflect.ValueOf(r).Fields() {
-			for i := 0; list.Kind() == reflect.Slice && i < list.Len(); i++ {
-				if field := list.Index(i).Elem().FieldByName("HTTPConfig"); field.IsValid() {
-					client, _ := reflect.TypeAssert[*commonconfig.HTTPClientConfig](field)
-					client.SetDirectory(dir)
+	for client := range httpConfigs(c) {
+		(*client).SetDirectory(dir)
+	}
+}
+
+// confineHeaders keeps the http_headers of the library's integrations from other hosts.
+func confineHeaders(c *config.Config) {
+	for client := range httpConfigs(c) {
+		if *client != nil {
+			*client = new(secretfile.ConfineHeaders(**client)) // It may be the global one, which robots use too.
+		}
+	}
+}
+
+// httpConfigs returns the address of the field http_config of each integration of the library.
+func httpConfigs(c *config.Config) iter.Seq[**commonconfig.HTTPClientConfig] {
+	return func(yield func(**commonconfig.HTTPClientConfig) bool) {
+		for _, r := range c.Receivers {
+			for _, list := range reflect.ValueOf(r).Fields() {
+				for i := 0; list.Kind() == reflect.Slice && i < list.Len(); i++ {
+					field := list.Index(i).Elem().FieldByName("HTTPConfig")
+					if field.IsValid() && !yield(field.Addr().Interface().(**commonconfig.HTTPClientConfig)) {
+						return
+					}
 				}
 			}
 		}

@@ -494,6 +494,19 @@ func TestStatusHidesTheQueriesOfURLs(t *testing.T) {
 	})
 }
 
+func TestHeadersFollowNoRedirectToAnotherHost(t *testing.T) {
+	inRig(t, withReceiver("webhook_configs: [{url: 'http://hooks/hook', http_config: {http_headers: {X-Key: {secrets: [a]}}}}]"), func(r *rig) {
+		r.respondWith(func(w http.ResponseWriter, req *http.Request) bool {
+			next := map[string]string{"/hook": "/moved", "/moved": "http://other/"}
+			http.Redirect(w, req, next[req.URL.Path], http.StatusTemporaryRedirect)
+			return false
+		})
+		r.fire("a")
+		time.Sleep(2 * time.Minute)
+		require.Contains(r.t, r.nodes[0].Status().Failing[0].Err, "a redirect to another host is not followed")
+	})
+}
+
 // stubborn ignores its context, as the integration for mail does.
 type stubborn time.Duration
 
