@@ -15,6 +15,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/barograph-db/barograph/querier/regions"
+	"github.com/barograph-db/barograph/storage/secretfile"
 	"github.com/barograph-db/barograph/storage/yamlfile"
 )
 
@@ -113,18 +114,9 @@ func (f *File) checkRegions() (warnings []string) {
 }
 
 func missingFiles(of string, h *promconfig.HTTPClientConfig) (warnings []string) {
-	files := [][2]string{
-		{"tls_config.ca_file", h.TLSConfig.CAFile}, {"tls_config.cert_file", h.TLSConfig.CertFile}, {"tls_config.key_file", h.TLSConfig.KeyFile},
-	}
-	if a := h.BasicAuth; a != nil {
-		files = append(files, [2]string{"basic_auth.username_file", a.UsernameFile}, [2]string{"basic_auth.password_file", a.PasswordFile})
-	}
-	if a := h.Authorization; a != nil {
-		files = append(files, [2]string{"authorization.credentials_file", a.CredentialsFile})
-	}
-	for _, file := range files {
-		if _, err := os.Stat(file[1]); file[1] != "" && err != nil {
-			warnings = append(warnings, fmt.Sprintf("%s: %s: %s", of, file[0], err))
+	for _, f := range secretfile.Files(h) {
+		if _, err := os.Stat(f.Path); err != nil {
+			warnings = append(warnings, fmt.Sprintf("%s: %s: %s", of, f.Key, err))
 		}
 	}
 	return warnings

@@ -4,15 +4,19 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"unicode"
 
-	"github.com/prometheus/common/config"
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/discovery/targetgroup"
 
 	"github.com/barograph-db/barograph/cluster/discover"
+	"github.com/barograph-db/barograph/storage/secretfile"
 )
+
+// requiredFiles are the keys of a job's HTTP client whose files promtool requires.
+var requiredFiles = []string{"tls_config.cert_file", "tls_config.key_file", "authorization.credentials_file"}
 
 // CheckFiles checks the files that the job refers to and that a node does not need at start, since they may appear or change
 // later. Errors are those that promtool reports too; warnings are about other missing files, and about
@@ -30,14 +34,14 @@ func (c *Config) CheckFiles() (warnings []string, err error) {
 	})
 	warnings = append(warnings, suspect...)
 	errs := []error{err}
-	for _, f := range clientFiles(&c.HTTPClient) {
-		_, err := os.Stat(f.path)
+	for _, f := range secretfile.Files(&c.HTTPClient) {
+		_, err := os.Stat(f.Path)
 		switch {
-		case f.path == "" || err == nil:
-		case f.needed:
-			errs = append(errs, fmt.Errorf("%s: %w", f.key, err))
+		case err == nil:
+		case slices.Contains(requiredFiles, f.Key):
+			errs = append(errs, fmt.Errorf("%s: %w", f.Key, err))
 		default:
-			warnings = append(warnings, fmt.Sprintf("%s: %s", f.key, err))
+			warnings = append(warnings, fmt.Sprintf("%s: %s", f.Key, err))
 		}
 	}
 	return warnings, errors.Join(errs...)
@@ -69,27 +73,3 @@ func (t *Target) Warning() string {
 func separatesTargets(r rune) bool { return r == ',' || r == ';' || unicode.IsSpace(r) }
 
 func isScheme(s string) bool { return strings.EqualFold(s, "http") || strings.EqualFold(s, "https") }
-
-// clientFile is a file that an HTTP client reads for each request or each new connection.
-type clientFile struct {
-	key, path string
-	needed    bool // promtool requires it too
-}
-
-func clientFiles(c *config.HTTPClientConfig) []clientFile {
-	files := []clientFile{
-		{"tls_config.cert_file", c.TLSConfig.CertFile, true},
-		{"tls_config.key_file", c.TLSConfig.KeyFile, true},
-		{"tls_config.ca_file", c.TLSConfig.CAFile, false},
-	}
-	if a := c.Authorization; a != nil {
-		files = append(files, clientFile{"credentials_file", a.CredentialsFile, true})
-	}
-	if a := c.BasicAuth; a != nil {
-		files = append(files, clientFile{"basic_auth.username_file", a.UsernameFile, false}, clientFile{"basic_auth.password_file", a.PasswordFile, false})
-	}
-	if a := c.OAuth2; a != nil {
-		files = append(files, clientFile{"oauth2.client_secret_file", a.ClientSecretFile, false})
-	}
-	return files
-}
