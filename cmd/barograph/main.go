@@ -15,6 +15,7 @@ import (
 	_ "github.com/barograph-db/barograph/cmd/barograph/hangup" // ignores SIGHUP until serve handles it
 	"github.com/barograph-db/barograph/cmd/barograph/promflags"
 	"github.com/barograph-db/barograph/cmd/internal/buildversion"
+	"github.com/barograph-db/barograph/storage/filemode"
 	"github.com/barograph-db/barograph/storage/printable"
 )
 
@@ -29,8 +30,7 @@ func main() {
 
 // keepFilesPrivate adds the rights of other users to the umask, which also covers the files that libraries create.
 func keepFilesPrivate() {
-	const others = 0o007
-	syscall.Umask(syscall.Umask(others) | others)
+	syscall.Umask(syscall.Umask(filemode.Others) | filemode.Others)
 }
 
 // streams are where a command writes. run makes them escape everything, so that no command can forget to.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/prometheus/common/promslog"
 
+	"github.com/barograph-db/barograph/storage/filemode"
 	"github.com/barograph-db/barograph/storage/printable"
 )
 
@@ -27,11 +28,13 @@ func openFailureLogs(paths map[string]bool) (failureLogs, error) {
 		if path == "" {
 			continue
 		}
-		f, err := os.OpenFile(path, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o666)
+		f, err := os.OpenFile(path, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o640)
 		if err != nil {
 			errs = append(errs, fmt.Errorf("scrape_failure_log_file: %w", err))
 			continue
 		}
+		_ = filemode.ExcludeOthers(path) // This fails for a file of another user, who has then chosen its mode.
+
 		format := promslog.NewFormat()
 		_ = format.Set("json")
 		logs[path] = &failureLog{f, promslog.New(&promslog.Config{Format: format, Writer: printable.Writer{To: f}})}

@@ -163,6 +163,12 @@ func (s *stack) openStorage(c *scope) (err error) {
 	}
 	c.onStop(s.directory.Release)
 	c.onStop(s.db.Close)
+
+	// This follows the storage, so that it changes nothing in a directory that is refused or in use.
+	if err := datadir.MakePrivate(s.cfg.disk, s.cfg.Storage.Path); err != nil {
+		s.logger.Warn("Could not remove other users' access to the data directory's files", "err", err)
+	}
+
 	if err := s.directory.Pin("store", "wal"); err != nil {
 		return err
 	}

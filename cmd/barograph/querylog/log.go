@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/barograph-db/barograph/storage/filemode"
 )
 
 const (
@@ -55,6 +57,7 @@ func openFile(path string) (io.WriteCloser, error) {
 	if err != nil {
 		return nil, err
 	}
+	_ = filemode.ExcludeOthers(path) // This fails for a file of another user, who has then chosen its mode.
 	return f, nil
 }
 
