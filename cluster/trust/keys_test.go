@@ -53,7 +53,7 @@ func FuzzParseKeys(f *testing.F) {
 		for _, k := range keys {
 			again = append(again, base64.StdEncoding.EncodeToString(k))
 		}
-		same, err := parseKeys([]byte(strings.Join(again, "\n")))
+		same, err := parseKeys([]byte(strings.Join(again, "\n")), 16, 24, 32)
 		require.NoError(t, err)
 		require.Equal(t, keys, same)
 	})

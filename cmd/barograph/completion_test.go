@@ -24,8 +24,8 @@ func TestFishCompletion(t *testing.T) {
 	for line, want := range map[string]string{
 		"barograph ser":                        "serve\tRun a node.",
 		"barograph cluster ":                   "drain\tMove all shards off a node, so that it can be removed for good. A restart needs no drain.",
-		"barograph query range --format=":      "--format=json\tOutput format: table, json or csv.",
-		"barograph query range --format ":      "json\tOutput format: table, json or csv.",
+		"barograph query range --format=":      "--format=json\tOutput format: table, json,",
+		"barograph query range --format ":      "json\tOutput format: table, json,",
 		"barograph check rules completion_tes": "completion_test.go",
 		"barograph serve --config.file=mai":    "--config.file=main.go\n",
 		"barograph cluster drain n1 --no":      "--no-wait\tWait until the node is empty, and show the progress.",

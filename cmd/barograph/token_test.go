@@ -24,7 +24,7 @@ func TestTokenNew(t *testing.T) {
 	require.NoError(t, err)
 	require.NotEqual(t, printed, string(written))
 	token := strings.TrimSpace(string(written))
-	require.Equal(t, fmt.Sprintf(`- {name: "ci", roles: [read, write], token_sha256: ["%x"]}`+"\n", sha256.Sum256([]byte(token))), out)
+	require.Equal(t, fmt.Sprintf(`- {name: "ci", roles: [read, write], scope: all, token_sha256: ["%x"]}`+"\n", sha256.Sum256([]byte(token))), out)
 	require.NotContains(t, errOut, token)
 	info, err := os.Stat(path)
 	require.NoError(t, err)

@@ -49,7 +49,12 @@ type headerTransport struct {
 
 // RoundTrip implements http.RoundTripper.
 func (t *headerTransport) RoundTrip(req *http.Request) (*http.Response, error) {
-	if HasLeftHost(req) {
+	switch {
+	case HasLeftHost(req):
+		req = req.Clone(req.Context())
+		req.Header.Del("Referer") // It has the query of the previous URL.
+		return t.next.RoundTrip(req)
+	case t.headers == nil:
 		return t.next.RoundTrip(req)
 	}
 

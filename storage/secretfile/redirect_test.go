@@ -35,3 +35,20 @@ func TestConfineHeaders(t *testing.T) {
 	_, err := withHeaders.Get("http://first/?to=http://other/")
 	require.ErrorIs(t, err, errOtherHost)
 }
+
+func TestOtherHostGetsNoReferer(t *testing.T) {
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Host == "first" {
+			http.Redirect(w, r, "http://other/", http.StatusTemporaryRedirect)
+			return
+		}
+		fmt.Fprint(w, r.Host, r.Header["Referer"])
+	}))
+	defer proxy.Close()
+	settings, err := config.LoadHTTPConfig("proxy_url: " + proxy.URL)
+	require.NoError(t, err)
+	client, err := NewClient(*settings, "test", config.WithKeepAlivesDisabled())
+	require.NoError(t, err)
+
+	require.Equal(t, "other[]", get(t, client, "http://first/?token=secret"))
+}

@@ -28,7 +28,7 @@ func NewClient(c config.HTTPClientConfig, name string, opts ...config.HTTPClient
 	headers := c.HTTPHeaders
 	c.HTTPHeaders = nil
 	client, err := config.NewClientFromConfig(c, name, opts...)
-	if err == nil && headers != nil {
+	if err == nil {
 		client.Transport = &headerTransport{headers: headers, next: client.Transport}
 	}
 	return client, err

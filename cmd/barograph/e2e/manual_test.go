@@ -85,9 +85,15 @@ func TestTutorial(t *testing.T) {
 func (p *page) repeat(begin, pattern string) {
 	p.t.Helper()
 	from := p.left
+	var out []byte
+	defer func() {
+		if p.t.Failed() {
+			p.t.Logf("%s printed:\n%s", begin, out)
+		}
+	}()
 	eventually(p.t, 2*time.Minute, begin+" prints "+pattern, func() bool {
 		p.left = from
-		out, _ := p.next(begin).CombinedOutput() // The status fails while there is a problem.
+		out, _ = p.next(begin).CombinedOutput() // The status fails while there is a problem.
 		return regexp.MustCompile(pattern).Match(out)
 	})
 }

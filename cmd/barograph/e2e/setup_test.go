@@ -28,7 +28,7 @@ import (
 )
 
 // nodeFiles are all that a node of the production set-up gets.
-var nodeFiles = []string{"barograph.yml", "alertmanager.yml", "web.yml", "server.crt", "server.key", "cluster.key"}
+var nodeFiles = []string{"prometheus.yml", "alertmanager.yml", "web.yml", "server.crt", "server.key", "cluster.key"}
 
 // setUp is docs/operations/setup.md, with the addresses of a lan in place of its names.
 type setUp struct {
@@ -61,7 +61,7 @@ func TestProductionSetUp(t *testing.T) {
 	s.run("barograph key new")
 	s.left = secrets
 	require.Error(t, s.next("barograph key new").Run(), "the second run replaces nothing")
-	require.Contains(t, s.run("umask"), "barograph.yml: the configuration is valid")
+	require.Contains(t, s.run("umask"), "prometheus.yml: the configuration is valid")
 
 	serve := s.next("barograph serve").Args[2]
 	require.LessOrEqual(t, strings.Count(serve, " --"), 11)
@@ -73,7 +73,7 @@ func TestProductionSetUp(t *testing.T) {
 	alerts, err := os.ReadFile("../../../docs/examples/barograph.alerts.yml")
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(filepath.Join(s.dir, "barograph.alerts.yml"), alerts, 0o600))
-	s.repeat("export BAROGRAPH_URL", `(?s)is complete.*\neu .* 3\n.*us .* 3\n.*All shards are complete\.\n$`)
+	s.repeat("export BAROGRAPH_URL", `(?s)is complete.*(\n(eu|us) [^\n]* 3){2}\n.*All shards are complete\.\n$`)
 	require.Empty(t, s.left)
 	eventually(t, 3*time.Minute, "the watchdog reaches the receiver", paged.Load)
 
@@ -86,8 +86,8 @@ func TestProductionSetUp(t *testing.T) {
 	require.Contains(t, query("prometheus", "up"), "does not have the role read")
 
 	config := "global: {scrape_interval: 1s}\nscrape_configs: [{job_name: sender, static_configs: [{targets: ['localhost:9090']}]}]\n" + s.example("yaml")
-	require.NoError(t, os.WriteFile(filepath.Join(s.dir, "prometheus.yml"), []byte(config), 0o600))
-	s.other("http://localhost:9090/-/ready", prometheus)
+	require.NoError(t, os.WriteFile(filepath.Join(s.dir, "sender.yml"), []byte(config), 0o600))
+	s.other("http://localhost:9090/-/ready", prometheus, "--config.file=sender.yml")
 	for _, stop := range []func(){func() {}, nodes[0].kill} {
 		stop()
 		fresh := fmt.Sprintf(`timestamp(up{job="sender"}) > %d`, time.Now().Unix())

@@ -133,7 +133,6 @@ func newSimNode(t *testing.T, name, configFile string) *simNode {
 	n.cfg = Config{ConfigFile: configFile, Name: name, segment: simSegment}
 	n.cfg.Storage.Path = filepath.Join(filepath.Dir(configFile), name)
 	n.cfg.Storage.ChunkMemory = 1 << 10 // So chunks are spilled, too.
-	n.cfg.Web.OpenAccess, n.cfg.Cluster.TrustedNetwork = true, true
 	n.cfg.Web.EnableAdminAPI = true // Else none drains or is removed.
 
 	// The file that says which queries run is no part of the data, and on the machine's disk.
@@ -141,6 +140,11 @@ func newSimNode(t *testing.T, name, configFile string) *simNode {
 	require.NoError(t, n.mem.MkdirAll(n.cfg.Storage.Path, 0o700))
 	syncAbove(t, n.mem, n.cfg.Storage.Path)
 	return n
+}
+
+// simulateOn puts a node into a simulated network, all of whose machines it trusts.
+func (c *Config) simulateOn(host cluster.Network) {
+	c.network, c.Web.OpenAccess, c.Cluster.TrustedNetwork = host, true, true
 }
 
 // syncAbove makes a folder outlive a crash.
@@ -225,7 +229,8 @@ func (f *fleet) start(n *simNode) {
 	n.full.Store(n.startsFull)
 	cfg := n.cfg
 	guard := &sideFileGuard{FS: n.disk(), fleet: f}
-	cfg.disk, cfg.network = guard, f.net.Host(n.name)
+	cfg.disk = guard
+	cfg.simulateOn(f.net.Host(n.name))
 	if n.scarce {
 		cfg.disk = scarceDisk{cfg.disk}
 	}

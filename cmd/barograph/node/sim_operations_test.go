@@ -56,7 +56,8 @@ func (m *simulation) startServing(nodes ...*simNode) {
 // runUntilExit runs a node that is stopped, and returns why it has exited, or nil if it has run for a minute.
 func (m *simulation) runUntilExit(n *simNode) error {
 	cfg := n.cfg
-	cfg.disk, cfg.network = n.disk(), m.net.Host(n.name)
+	cfg.disk = n.disk()
+	cfg.simulateOn(m.net.Host(n.name))
 	node, err := New(cfg)
 	if err != nil {
 		return err

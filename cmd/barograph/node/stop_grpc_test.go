@@ -21,7 +21,7 @@ func TestGRPCClientsAreSentAwayEarly(t *testing.T) {
 		network := simnet.New(1)
 		host, client := network.Host("test"), network.Host("client")
 		cfg := testConfig(t, "barograph: {"+quiet+"}")
-		cfg.network = host
+		cfg.simulateOn(host)
 		cfg.Web.ListenAddresses, cfg.OTLPAddresses = []string{":11013"}, []string{":4317"}
 		n, err := New(cfg)
 		require.NoError(t, err)

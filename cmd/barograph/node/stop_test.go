@@ -20,7 +20,7 @@ func TestStopWithStalledRequests(t *testing.T) {
 		network := simnet.New(1)
 		host := network.Host("test")
 		cfg := testConfig(t, "barograph: {"+quiet+"}")
-		cfg.network = host
+		cfg.simulateOn(host)
 		cfg.Web.ListenAddresses, cfg.Push.ListenAddresses, cfg.OTLPAddresses = []string{":11013"}, []string{":9091"}, []string{":4317"}
 		n, err := New(cfg)
 		require.NoError(t, err)

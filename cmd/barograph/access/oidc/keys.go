@@ -19,6 +19,7 @@ import (
 	"github.com/prometheus/common/version"
 
 	"github.com/barograph-db/barograph/storage/secretfile"
+	"github.com/barograph-db/barograph/storage/redact"
 )
 
 const (
@@ -139,7 +140,7 @@ func get(ctx context.Context, client *http.Client, address string) ([]byte, erro
 	}
 	resp, err := client.Do(req)
 	if err != nil {
-		return nil, err
+		return nil, redact.Error(err)
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
