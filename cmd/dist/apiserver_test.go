@@ -85,6 +85,12 @@ func (k *kubernetes) kubectl(args ...string) string {
 	return command(k.t, filepath.Join(k.bin, "kubectl"), append([]string{"--kubeconfig=" + k.config}, args...)...)
 }
 
+// shell runs commands of the manual, which must succeed.
+func (k *kubernetes) shell(script string) string {
+	k.t.Helper()
+	return command(k.t, "env", "KUBECONFIG="+k.config, "PATH="+k.bin+":"+os.Getenv("PATH"), "bash", "-ec", script)
+}
+
 // apply creates or changes the objects of a manifest.
 func (k *kubernetes) apply(manifest string, flags ...string) {
 	k.t.Helper()

@@ -104,14 +104,16 @@ func TestChartRefusesMistakes(t *testing.T) {
 
 // An upgrade with --reuse-values renders the new templates with the defaults of the installed chart.
 func TestChartWithReusedValues(t *testing.T) {
+	const (
+		policy = "--set=networkPolicy.enabled=true" // It was off by default.
+		jobs   = "--set=kubernetesJobs.enabled=true"
+	)
 	for _, release := range []string{"0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0"} {
 		chart := t.TempDir()
 		require.NoError(t, os.CopyFS(chart, os.DirFS("chart")))
 		write(t, filepath.Join(chart, "values.yaml"), readFile(t, "testdata/values-"+release+".yaml"))
-		require.Equal(t, render(t, "chart"), render(t, chart), release)
-
-		const jobs = "--set=kubernetesJobs.enabled=true"
-		require.Equal(t, render(t, "chart", jobs), render(t, chart, jobs), release)
+		require.Equal(t, render(t, "chart"), render(t, chart, policy), release)
+		require.Equal(t, render(t, "chart", jobs), render(t, chart, policy, jobs), release)
 	}
 }
 
@@ -134,9 +136,8 @@ func TestChartLabels(t *testing.T) {
 
 func TestChartJobs(t *testing.T) {
 	jobs := func(flags ...string) map[string]object {
-		text := render(t, "chart", flags...)["ConfigMap/barograph"]["data"].(object)["barograph.yml"].(string)
 		all := map[string]object{}
-		list, _ := parseYAML(t, text)["scrape_configs"].([]any)
+		list, _ := render(t, "chart", flags...).nodeConfig(t)["scrape_configs"].([]any)
 		for _, job := range list {
 			name := field(job, "job_name").(string)
 			require.NotContains(t, all, name)
@@ -186,7 +187,7 @@ func TestChartChecksItsOwnCopies(t *testing.T) {
 
 func TestChartNotes(t *testing.T) {
 	notes := func(flags ...string) string {
-		install := []string{"install", "--dry-run=client", "metrics", "chart", "--namespace=shop", "--set=image.repository=a"}
+		install := []string{"install", "--dry-run=client", "metrics", "chart", "--namespace=shop", "--set=image.repository=a", namedSecrets}
 		_, text, found := strings.Cut(command(t, testenv.Program(t, "helm"), append(install, flags...)...), "\nNOTES:\n")
 		require.True(t, found)
 		return text
@@ -196,6 +197,7 @@ func TestChartNotes(t *testing.T) {
 	require.Contains(t, usual, "kubectl port-forward --namespace shop service/metrics-barograph 11013")
 	require.Contains(t, usual, "http://metrics-barograph.shop.svc:11013/api/v1/write")
 	require.NotContains(t, usual, "WARNING")
+	require.Contains(t, notes("--set=access.mode=open"), "WARNING: there are no users")
 	require.Contains(t, notes("--set=ingress.host=metrics.example.org"), "The web UI is at http://metrics.example.org.")
 	require.Contains(t, notes("--set-string=alertmanager.config="), "WARNING: alertmanager.config is empty")
 }
@@ -205,7 +207,8 @@ func TestChartAsDependency(t *testing.T) {
 	require.NoError(t, os.CopyFS(filepath.Join(parent, "charts/barograph"), os.DirFS("chart")))
 	write(t, filepath.Join(parent, "Chart.yaml"),
 		`{apiVersion: v2, name: parent, version: 1.0.0, dependencies: [{name: barograph, version: "*", condition: barograph.enabled}]}`)
-	write(t, filepath.Join(parent, "values.yaml"), "{global: {team: a}, barograph: {image: {repository: example.org/barograph}}}")
+	write(t, filepath.Join(parent, "values.yaml"), `{global: {team: a}, barograph: {image: {repository: example.org/barograph},
+		access: {secretName: barograph-tokens}, trust: {secretName: barograph-key}}}`)
 
 	require.Equal(t, render(t, "chart"), render(t, parent, "--set=barograph.enabled=true"))
 	require.Empty(t, render(t, parent, "--set=barograph.enabled=false"))

@@ -10,8 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/require"
-
 	"github.com/barograph-db/barograph/cluster/loopback"
 )
 
@@ -44,9 +42,7 @@ func (n *packagedNode) follow(t *testing.T, script string) {
 
 func TestClusterFromPackages(t *testing.T) {
 	_, section, _ := strings.Cut(readFile(t, "../../docs/operations/cluster.md"), "### From packages")
-	_, script, _ := strings.Cut(section, "```sh\n")
-	script, _, ok := strings.Cut(script, "```")
-	require.True(t, ok)
+	script := firstCommands(t, section)
 
 	var nodes []*packagedNode
 	for i := range 3 {
@@ -61,7 +57,9 @@ func TestClusterFromPackages(t *testing.T) {
 		nodes = append(nodes, n)
 	}
 
+	key := command(t, "chroot", nodes[0].dir, "barograph", "key", "new")
 	for _, n := range nodes {
+		write(t, filepath.Join(n.dir, "cluster.key"), key)
 		n.follow(t, script)
 	}
 	for _, n := range nodes {

@@ -10,7 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Compose takes the example. Its image is that of the release, and the files that it mounts are there.
+// Compose takes the example. Its image is that of the release, the files that it mounts are there, and only this
+// machine can reach it.
 func TestCompose(t *testing.T) {
 	options, err := cli.NewProjectOptions([]string{"../../docs/examples/compose.yml"}, cli.WithResolvedPaths(true))
 	require.NoError(t, err)
@@ -28,7 +29,13 @@ func TestCompose(t *testing.T) {
 		for _, c := range s.Configs {
 			require.False(t, s.ReadOnly, "%s: Compose can't write %s into a read-only container", name, c.Source)
 		}
+		for _, port := range s.Ports {
+			require.Equal(t, "127.0.0.1", port.HostIP, name)
+		}
 		if strings.HasPrefix(s.Image, "barograph") {
+			// Without these the node would refuse Grafana and the published port, or not start.
+			require.Equal(t, new("true"), s.Environment["BAROGRAPH_OPEN_ACCESS"], name)
+			require.Equal(t, new("true"), s.Environment["BAROGRAPH_TRUSTED_NETWORK"], name)
 			require.Equal(t, "barograph:"+strings.TrimSpace(string(version)), s.Image)
 		}
 	}

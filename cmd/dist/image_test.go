@@ -7,10 +7,13 @@ import (
 	"errors"
 	"io"
 	"log"
+	"net/http"
 	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -81,7 +84,7 @@ func TestSizeOfImage(t *testing.T) {
 }
 
 // A container is imitated: the image's files are read-only but for /data, the user is the image's, and there is nothing
-// else. The node stores samples, is killed, and starts again with them.
+// else. The node stores samples, is killed, and starts again with them. It serves other machines only with the manual's variable.
 func TestImageRuns(t *testing.T) {
 	bwrap := testenv.Program(t, "bwrap")
 	if os.Getuid() != 0 {
@@ -104,24 +107,30 @@ func TestImageRuns(t *testing.T) {
 		}
 	}
 	user, group, _ := strings.Cut(config.Config.User, ":")
-	run := func(flags ...string) *process {
+	addr := loopback.Address()
+	run := func(env ...string) *process {
 		args := []string{
 			"--reuid=" + user, "--regid=" + group, "--clear-groups", bwrap, "--ro-bind", root, "/", "--bind", volume, "/data",
 			"--proc", "/proc", "--dev", "/dev", "--unshare-pid", "--die-with-parent", "--clearenv", "--chdir", config.Config.WorkingDir,
 		}
-		for _, e := range config.Config.Env {
+		for _, e := range slices.Concat(config.Config.Env, env) {
 			name, value, _ := strings.Cut(e, "=")
 			args = append(args, "--setenv", name, value)
 		}
-		args = append(append(append(args, config.Config.Entrypoint...), config.Config.Cmd...), flags...)
+		args = append(append(append(args, config.Config.Entrypoint...), config.Config.Cmd...), "--web.listen-address="+addr)
 		return start(t, exec.Command("setpriv", args...))
 	}
-	addr := loopback.Address()
-	p := run("--web.listen-address=" + addr)
+
+	p := run()
 	storesAndAnswers(t, addr)
+	require.Equal(t, http.StatusServiceUnavailable, statusFromAfar(t, http.MethodGet, "http://"+addr+query("up")))
 	p.signal(syscall.SIGKILL)
-	run("--web.listen-address=" + addr)
+
+	manual := regexp.MustCompile(`docker run .* -p 127\.0\.0\.1:\S+ -e (\S+)`).FindStringSubmatch(readFile(t, installingManual))
+	require.NotNil(t, manual, "the manual opens the node, so it must publish its port only on this machine")
+	run(manual[1])
 	stillAnswers(t, addr)
+	require.Equal(t, http.StatusOK, statusFromAfar(t, http.MethodGet, "http://"+addr+query("up")))
 }
 
 // extract writes the files of an image.

@@ -17,12 +17,15 @@ func TestChart(t *testing.T) {
 	k.startControllers()
 	// Pods must keep to the strictest of Kubernetes' standards for them.
 	k.kubectl("label", "namespace", "default", "pod-security.kubernetes.io/enforce=restricted")
-	for release, values := range map[string]string{"barograph": "--set=image.repository=example.org/barograph", "full": "--values=testdata/full-values.yaml"} {
-		command(t, filepath.Join(k.bin, "helm"), "lint", "--strict", "chart", values)
-		k.apply(command(t, filepath.Join(k.bin, "helm"), "template", release, "chart", values, "--no-hooks"), "--warnings-as-errors")
+	for release, values := range map[string]string{
+		"barograph": "--set=image.repository=example.org/barograph,kubernetesJobs.enabled=true",
+		"full":      "--values=testdata/full-values.yaml",
+	} {
+		command(t, filepath.Join(k.bin, "helm"), "lint", "--strict", "chart", namedSecrets, values)
+		k.apply(command(t, filepath.Join(k.bin, "helm"), "template", release, "chart", namedSecrets, values, "--no-hooks"), "--warnings-as-errors")
 	}
 	for _, wrong := range []string{"replicas=1", "replica=3", "clusterTLS.secretName=a", "clusterTLS.serverName=a", "image.repository="} {
-		require.Error(t, k.program("helm", "template", "chart", "--set=image.repository=a", "--set="+wrong).Run(), wrong)
+		require.Error(t, k.program("helm", "template", "chart", namedSecrets, "--set=image.repository=a", "--set="+wrong).Run(), wrong)
 	}
 
 	require.Contains(t, k.kubectl("get", "statefulset", "full-barograph", "--output=json"), "--cluster.tls-server-name=nodes.example.org")
@@ -36,6 +39,7 @@ func TestChart(t *testing.T) {
 	}
 	require.False(t, can("get", "secrets"))
 	require.False(t, can("delete", "pods"))
+	require.Error(t, k.program("kubectl", "auth", "can-i", "list", "pods", "--as=system:serviceaccount:default:full-barograph").Run(), "it has no jobs")
 
 	// Without a machine no pod is ever ready, so one by one there would be a single one of each release.
 	eventually(t, time.Minute, "all pods are there at once", func() bool {

@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"os"
@@ -127,6 +128,19 @@ func get(url string) string {
 		return ""
 	}
 	return string(body)
+}
+
+// statusFromAfar returns the status of a request that a node takes for one of another machine, since it is not from 127.0.0.1.
+func statusFromAfar(t *testing.T, method, url string) int {
+	t.Helper()
+	dialer := &net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 6)}}
+	remote := &http.Client{Timeout: client.Timeout, Transport: &http.Transport{DialContext: dialer.DialContext, DisableKeepAlives: true}}
+	req, err := http.NewRequestWithContext(t.Context(), method, url, nil)
+	require.NoError(t, err)
+	resp, err := remote.Do(req)
+	require.NoError(t, err)
+	resp.Body.Close()
+	return resp.StatusCode
 }
 
 // storesAndAnswers waits until a node has a sample of its own, and stores one more.

@@ -61,10 +61,12 @@ type object = map[string]any
 // manifests are Kubernetes objects by kind and name, such as Service/barograph.
 type manifests map[string]object
 
+const namedSecrets = "--values=testdata/secret-values.yaml"
+
 // helmTemplate returns the command that renders a chart as the release barograph.
 func helmTemplate(t *testing.T, chart string, flags ...string) *exec.Cmd {
 	t.Helper()
-	args := []string{"template", "barograph", chart, "--namespace=default", "--set=image.repository=example.org/barograph"}
+	args := []string{"template", "barograph", chart, "--namespace=default", "--set=image.repository=example.org/barograph", namedSecrets}
 	return exec.Command(testenv.Program(t, "helm"), append(args, flags...)...)
 }
 

@@ -59,6 +59,7 @@ type stack struct {
 func TestOperator(t *testing.T) {
 	s := startStack(t)
 	s.movesFromPrometheus()
+	s.letsOtherPodsOnlyRead()
 	s.followsMonitorsAndRules()
 	s.survivesReplacedPods()
 	s.followsChanges()
@@ -74,7 +75,9 @@ func startStack(t *testing.T) *stack {
 	k.startControllers()
 	k.kubectl("apply", "--server-side", "-f", crdsOf(t, operator))
 	k.kubectl("wait", "--for=condition=established", "--all", "crd")
-	k.kubectl("apply", "-f", exampleManifests+"rbac.yaml")
+	k.kubectl("apply", "-f", exampleManifests+"rbac.yaml", "-f", exampleManifests+"discovery")
+	createKey, _, _ := strings.Cut(recipe(t, "Install or move"), "\n")
+	k.shell(createKey)
 	cmd := exec.Command(operator, "--web.listen-address="+loopback.Address())
 	cmd.Env = []string{"KUBECONFIG=" + k.config}
 	start(t, cmd)
@@ -196,6 +199,15 @@ func (s *stack) movesFromPrometheus() {
 	require.NoError(s.t, err, "%s", out)
 	s.allSay("the history is there", query("last_over_time(history[3d])"), `"42"`, true)
 	require.Equal(s.t, before, contents())
+}
+
+func (s *stack) letsOtherPodsOnlyRead() {
+	for name, node := range s.pods {
+		url := "http://" + node.ip + ":9090"
+		require.Equal(s.t, http.StatusOK, statusFromAfar(s.t, http.MethodGet, url+query("up")), name)
+		require.GreaterOrEqual(s.t, statusFromAfar(s.t, http.MethodPost, url+"/metrics/job/a"), http.StatusBadRequest, name)
+		require.Contains(s.t, s.ask(node, "/api/v1/status/flags"), "/etc/prometheus/secrets/barograph-key/key", name)
+	}
 }
 
 // applyMonitors applies a ServiceMonitor, a PodMonitor and a PrometheusRule. Their paths and rules have a version in them.

@@ -100,14 +100,11 @@ func (r *release) systemPackages(out, work, arch string, content []file) error {
 			if err != nil {
 				return err
 			}
-			kind := files.TypeFile
-			if strings.HasPrefix(to, "/etc/") {
-				kind = files.TypeConfigNoReplace
+			kind, info := files.TypeFile, &files.ContentFileInfo{Owner: "root", Group: "root", Mode: c.mode, MTime: r.time}
+			if strings.HasPrefix(to, "/etc/") { // These files may get passwords.
+				kind, info.Group, info.Mode = files.TypeConfigNoReplace, "barograph", 0o640
 			}
-			contents = append(contents, &files.Content{
-				Source: staged, Destination: to, Type: kind,
-				FileInfo: &files.ContentFileInfo{Owner: "root", Group: "root", Mode: c.mode, MTime: r.time},
-			})
+			contents = append(contents, &files.Content{Source: staged, Destination: to, Type: kind, FileInfo: info})
 		}
 		contents = append(contents, r.ownDirectories(contents)...)
 		if err := r.systemPackage(out, arch, f, contents); err != nil {

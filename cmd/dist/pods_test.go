@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -31,9 +32,7 @@ func TestPods(t *testing.T) {
 	if !*runPods {
 		t.Skip("`make pods-test` runs it")
 	}
-	archive := filepath.Join(t.TempDir(), "previous.tar")
-	command(t, "git", "-C", "../..", "archive", "--output="+archive, previousCommit)
-	previous := unpack(t, archive)
+	previous := checkout(t, previousCommit)
 	current, err := newRelease(t.Context(), "../..", "")
 	require.NoError(t, err)
 
@@ -50,6 +49,7 @@ func TestPods(t *testing.T) {
 		run  func()
 	}{
 		{"upgrade", func() { g.upgrade(current.version) }},
+		{"turn on tokens and the key", func() { g.secure(load) }},
 		{"change the configuration", g.changeConfiguration},
 		{"make a typo", g.makeTypo},
 		{"replace a volume", func() { g.run(recipe(t, "Replace a volume")) }},
@@ -75,10 +75,7 @@ func buildImage(t *testing.T, root, version string) string {
 
 // recipe returns the first commands of a section of the manual.
 func recipe(t *testing.T, heading string) string {
-	_, block, found := strings.Cut(manualSection(t, heading), "```sh\n")
-	require.True(t, found, heading)
-	block, _, _ = strings.Cut(block, "```")
-	return block
+	return firstCommands(t, manualSection(t, heading))
 }
 
 // awaitValue waits until a query returns a value.
@@ -90,13 +87,34 @@ func (g *guest) awaitValue(expr string, want int) {
 }
 
 func (g *guest) upgrade(version string) {
+	out, err := g.try("helm upgrade barograph cmd/dist/chart --reuse-values")
+	require.Error(g.t, err, out)
+	require.Contains(g.t, out, "choose how this release is secured")
+
+	g.run(recipe(g.t, "Upgrade from 0.8.0"))
 	g.run("helm upgrade barograph cmd/dist/chart --reuse-values --set kubernetesJobs.enabled=true")
-	g.run("kubectl rollout status statefulset barograph")
 	require.Contains(g.t, get(g.url+"/api/v1/status/buildinfo"), version)
 
 	g.awaitValue(`count(count by (job) (up{job=~"apiserver|kubelet|cadvisor|pods"} == 1))`, 4)
 	g.awaitValue(`target_value{namespace="default",pod="target",node="localhost"}`, 1)
 	g.awaitValue(`group(container_memory_working_set_bytes{pod="barograph-0",node="localhost"})`, 1)
+}
+
+// secure lets the chart generate its Secrets. All later requests have the administrator's token.
+func (g *guest) secure(l *load) {
+	g.run(recipe(g.t, "Turn on tokens and the key"))
+	eventually(g.t, guestTimeout, "a request without a token is refused", func() bool {
+		resp, err := client.Get(g.url + query("up"))
+		if err != nil {
+			return false
+		}
+		resp.Body.Close()
+		return resp.StatusCode == http.StatusUnauthorized
+	})
+
+	token := g.run(recipe(g.t, "Tokens and the cluster key"))
+	g.url = strings.Replace(g.url, "//", "//admin:"+token+"@", 1)
+	l.url.Store(new(g.url))
 }
 
 func (g *guest) changeConfiguration() {
@@ -132,7 +150,7 @@ func (g *guest) scale() {
 	g.run(lastOfFour)
 }
 
-// reinstall runs the manual's first commands, over the volumes that are left.
+// reinstall runs the manual's first commands, over the volumes and Secrets that are left.
 func (g *guest) reinstall() {
 	g.run("helm uninstall barograph --wait")
 	g.await(`test -z "$(kubectl get pods --selector app.kubernetes.io/name=barograph --output name)"`)
@@ -142,7 +160,7 @@ func (g *guest) reinstall() {
 // load writes the number of each request to several series. They have no timestamps, since the guest's clock falls behind.
 type load struct {
 	t   *testing.T
-	url string
+	url atomic.Pointer[string]
 	mu  struct {
 		sync.Mutex
 		acknowledged []int
@@ -156,7 +174,8 @@ const (
 )
 
 func startLoad(t *testing.T, url string) *load {
-	l := &load{t: t, url: url}
+	l := &load{t: t}
+	l.url.Store(&url)
 	var writer sync.WaitGroup
 	writer.Go(func() { l.run(t.Context()) })
 	t.Cleanup(writer.Wait)
@@ -169,7 +188,7 @@ func (l *load) run(ctx context.Context) {
 		for i := range loadSeries {
 			fmt.Fprintf(&body, "load{series=\"%d\"} %d\n", i, number)
 		}
-		resp, err := client.Post(l.url+"/api/v1/import/prometheus", "text/plain", strings.NewReader(body.String()))
+		resp, err := client.Post(*l.url.Load()+"/api/v1/import/prometheus", "text/plain", strings.NewReader(body.String()))
 		if err == nil {
 			resp.Body.Close()
 		}
@@ -202,7 +221,7 @@ func (l *load) check() string {
 	}
 	var response struct{ Data struct{ Result []series } }
 	eventually(l.t, guestTimeout, "a query succeeds", func() bool {
-		return json.Unmarshal([]byte(get(l.url+query("load[4h]"))), &response) == nil
+		return json.Unmarshal([]byte(get(*l.url.Load()+query("load[4h]"))), &response) == nil
 	})
 	require.Len(l.t, response.Data.Result, loadSeries)
 	for _, s := range response.Data.Result {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"net/http"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -24,6 +25,18 @@ func manualSection(t *testing.T, heading string) string {
 	return section
 }
 
+// firstCommands returns the first block of shell commands in a part of the manual.
+func firstCommands(t *testing.T, section string) string {
+	t.Helper()
+	_, block, found := strings.Cut(section, "```sh\n")
+	require.True(t, found, section)
+	block, _, _ = strings.Cut(block, "```")
+	return block
+}
+
+// clusterKey is 32 bytes in base64.
+const clusterKey = "MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY="
+
 // The manual's commands and its example of notifications work in the image, which has no zone files and no /tmp.
 func TestManualInImage(t *testing.T) {
 	testenv.Slow(t)
@@ -41,7 +54,14 @@ func TestManualInImage(t *testing.T) {
 		require.Contains(t, s.follow(install), "barograph-2")
 
 		first := s.pods["barograph-0"]
-		dashboards := get(first.url + "/api/v1/dashboards")
+		as := func(user string) string { return strings.Replace(first.url, "//", "//"+user+":of-"+user+"@", 1) }
+		require.Equal(t, http.StatusUnauthorized, statusFromAfar(t, http.MethodGet, first.url+query("up")))
+		require.Equal(t, http.StatusOK, statusFromAfar(t, http.MethodGet, as("reader")+query("up")))
+		require.Equal(t, http.StatusForbidden, statusFromAfar(t, http.MethodPost, as("reader")+"/metrics/job/a"))
+		require.Equal(t, http.StatusOK, statusFromAfar(t, http.MethodPost, as("writer")+"/metrics/job/a"))
+		require.Equal(t, http.StatusForbidden, statusFromAfar(t, http.MethodGet, as("writer")+query("up")))
+
+		dashboards := get(as("reader") + "/api/v1/dashboards")
 		require.Contains(t, dashboards, "From a ConfigMap")
 		require.Contains(t, dashboards, "From the values")
 
@@ -51,7 +71,10 @@ func TestManualInImage(t *testing.T) {
 			return err == nil && !regexp.MustCompile(`barograph-3 .* (active|draining) `).Match(out)
 		})
 
-		require.NotContains(t, get(first.url+"/api/v1/status/problems"), "alertmanager-config")
+		problems := get(as("admin") + "/api/v1/status/problems")
+		require.NotEmpty(t, problems)
+		require.NotContains(t, problems, "alertmanager-config")
+		require.NotContains(t, problems, "access-")
 		eventually(t, podTimeout, "the notification has arrived", func() bool { return len(slack.to("/slack", time.Time{})) > 0 })
 		require.Regexp(t, `"Since \d\d:\d\d \+08:00"`, slack.to("/slack", time.Time{})[0].body)
 	})
@@ -90,6 +113,8 @@ func (s *podSet) installChart(slackURL string) {
 	write(t, values, example)
 
 	all := render(t, "chart", "--values="+values, "--values=testdata/recipe-values.yaml")
+	all["Secret/barograph-key"] = object{"data": object{"key": []byte(clusterKey)}}
+	all["Secret/barograph-tokens"] = object{"data": object{"reader": []byte("of-reader"), "writer": []byte("of-writer"), "admin": []byte("of-admin")}}
 	all["Secret/slack"] = object{"data": object{"url": []byte(slackURL)}}
 	all["ConfigMap/team-dashboards"] = object{"data": object{"team.json": `{"title": "From a ConfigMap", "panels": []}`}}
 
@@ -115,6 +140,10 @@ func (s *podSet) installStack() {
 	s.mount("/etc/prometheus", map[string]string{"prometheus.yml": "global: {scrape_interval: 5s}"})
 
 	spec := field(values, "prometheus.prometheusSpec")
+	for _, name := range convert[[]string](t, field(spec, "secrets")) {
+		s.mount("/etc/prometheus/secrets/"+name, map[string]string{"key": clusterKey})
+	}
+
 	c := convert[container](t, field(spec, "containers.prometheus"))
 	c.Args = []string{"--config.file=/etc/prometheus/prometheus.yml", "--storage.tsdb.path=/prometheus"}
 	for _, arg := range convert[[]struct{ Name, Value string }](t, field(spec, "additionalArgs")) {

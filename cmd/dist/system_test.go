@@ -3,6 +3,7 @@
 package main
 
 import (
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,6 +16,11 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/loopback"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
+)
+
+const (
+	installingManual = "../../docs/start/installing.md"
+	configFile       = "/etc/barograph/barograph.yml"
 )
 
 // debian returns a new Debian system in a folder.
@@ -64,18 +70,34 @@ func serviceCommand(t *testing.T, dir, flags string) *exec.Cmd {
 	return exec.Command("chroot", append([]string{"--userspec=barograph:barograph", dir}, args...)...)
 }
 
-// The steps that both kinds of packages go through: the service's command runs as its user; a changed configuration
-// outlives an upgrade, and the data outlive the removal, which names their folder.
+// serviceEnvironment returns the variables that the service gets from its file of flags.
+func serviceEnvironment(t *testing.T, dir, flagsFile string) []string {
+	t.Helper()
+	return strings.Split(strings.TrimSpace(command(t, "chroot", dir, "sh", "-ac", ". "+flagsFile+" && env")), "\n")
+}
+
+// requirePrivate checks that only root and the service can read some files.
+func requirePrivate(t *testing.T, dir string, paths ...string) {
+	t.Helper()
+	for _, path := range paths {
+		require.Equal(t, "640 root:barograph\n", command(t, "chroot", dir, "stat", "--format=%a %U:%G", path), path)
+	}
+}
+
+// The steps that both kinds of packages go through: the service's command runs as its user, and serves only its machine;
+// a changed configuration outlives an upgrade, and the data outlive the removal, which names their folder.
 func testSystemPackage(t *testing.T, dir string, install, upgrade, remove func() string) {
 	install()
 	require.Contains(t, command(t, "chroot", dir, "barograph", "--version"), "barograph, version ")
-	command(t, "chroot", dir, "barograph", "check", "config", "/etc/barograph/barograph.yml")
+	requirePrivate(t, dir, configFile)
+	command(t, "chroot", dir, "barograph", "check", "config", configFile)
 	addr := loopback.Address()
 	p := start(t, serviceCommand(t, dir, "--web.listen-address="+addr))
 	storesAndAnswers(t, addr)
+	require.Equal(t, http.StatusServiceUnavailable, statusFromAfar(t, http.MethodGet, "http://"+addr+query("up")))
 	p.signal(syscall.SIGTERM)
 
-	config := filepath.Join(dir, "etc/barograph/barograph.yml")
+	config := filepath.Join(dir, configFile)
 	changed := "global: {scrape_interval: 7s}\n"
 	require.NoError(t, os.WriteFile(config, []byte(changed), 0o644))
 	upgrade()
@@ -142,7 +164,11 @@ func TestUnit(t *testing.T) {
 // The programs for arm64 run in an emulator.
 func TestArm64(t *testing.T) {
 	emulator := testenv.Program(t, "qemu-aarch64-static")
-	dir := unpack(t, built(t, "*.linux-arm64.tar.gz"))
+	const tarball = "*.linux-arm64.tar.gz"
+	if found, _ := filepath.Glob(filepath.Join(*packages, tarball)); len(found) == 0 {
+		testenv.Missing(t, "make dist has not built for linux/arm64")
+	}
+	dir := unpack(t, built(t, tarball))
 	found, err := filepath.Glob(filepath.Join(dir, "*", "barograph"))
 	require.NoError(t, err)
 	require.Len(t, found, 1)

@@ -13,6 +13,11 @@ x-node: &node
   cap_drop: [ALL]
   security_opt: [no-new-privileges:true]
   stop_grace_period: 30s
+  # Only this machine and these containers can reach the nodes. Before you publish a port on another address, add users and a
+  # cluster key, and remove both variables.
+  environment:
+    BAROGRAPH_OPEN_ACCESS: "true"
+    BAROGRAPH_TRUSTED_NETWORK: "true"
   entrypoint:
     - /usr/bin/barograph
     - serve

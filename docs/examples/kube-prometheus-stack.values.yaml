@@ -1,5 +1,5 @@
 # Values for the chart kube-prometheus-stack that replace its Prometheus with a Barograph cluster. See docs/kubernetes.md.
-# Helm does not merge lists. If you have configMaps, additionalArgs, containers or extraManifests, copy their entries into this file.
+# Helm does not merge lists. If you have configMaps, secrets, additionalArgs, containers or extraManifests, copy their entries into this file.
 prometheus:
   podDisruptionBudget:
     enabled: true
@@ -29,10 +29,12 @@ prometheus:
     #   requests: {cpu: 500m, memory: 2Gi}
     #   limits: {memory: 2Gi}
     configMaps: [barograph]
+    secrets: [barograph-key] # Create it first, with the cluster key as its entry "key".
     additionalArgs:
       - {name: cluster.name, value: $(NAMESPACE)}
       - {name: cluster.join, value: dns+barograph-nodes}
       - {name: cluster.bootstrap-expect, value: "3"} # Leave this at 3 when you add replicas.
+      - {name: cluster.key-file, value: /etc/prometheus/secrets/barograph-key/key}
       - {name: config.barograph-file, value: /etc/prometheus/configmaps/barograph/barograph.yml}
       - {name: config.auto-reload} # The operator's reloader has no credentials, and does not watch that file.
     containers:

@@ -9,6 +9,10 @@ datasources:
     jsonData:
       httpMethod: POST
       timeInterval: 15s # the scrape interval
+    # Once the node has users, which it needs to serve other machines:
+    # basicAuth: true
+    # basicAuthUser: grafana
+    # secureJsonData: {basicAuthPassword: TOKEN}
   # All regions as one, if barograph.regions has others:
   # - name: Barograph, all regions
   #   uid: barograph-all-regions

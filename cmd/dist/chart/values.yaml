@@ -10,6 +10,25 @@ image:
 # At least 3. Drain a node before you lower this, which needs adminAPI.
 replicas: 3
 
+# Who may use the cluster.
+access:
+  # tokens: the users reader, writer and admin, whose tokens are in a Secret, and any that you add under users.
+  # users: only those that you configure.
+  # open: every client, without credentials.
+  # Default: users if you configure any, otherwise tokens at the first installation. Upgrades keep generated tokens.
+  mode: ""
+  # An existing Secret with the entries reader, writer and admin. Default: the chart generates NAME-tokens.
+  secretName: ""
+
+# How the nodes recognize each other, unless they use clusterTLS. After changing the mode, delete all pods at once.
+trust:
+  # key: by a cluster key, which also encrypts their traffic.
+  # network: not at all. Every host that can reach the ports between nodes can join the cluster.
+  # Default: key at the first installation. Upgrades keep a generated key.
+  mode: ""
+  # An existing Secret with the entry key. Default: the chart generates NAME-key.
+  secretName: ""
+
 # Keeps one replica of the data in each availability zone. It needs Kubernetes 1.35, which gives pods the label of their zone.
 # If there are only two zones, set replicas to at least 4, and add --cluster.replication-factor=4 to extraArgs. Otherwise writes
 # stop whenever a pod restarts.
@@ -35,7 +54,7 @@ resources:
 # The value of --storage.retention, such as 30d,5m:1y. Default: that of config, or the recorded one, or 30d.
 retention: ""
 
-# Enables the commands that change the cluster, such as `barograph cluster drain`. Without users, every client may run them.
+# Enables the commands that change the cluster, such as `barograph cluster drain`. With access.mode=open, every client may run them.
 adminAPI: false
 
 # The configuration file, in the format of prometheus.yml. Changes take effect without a restart.
@@ -48,6 +67,10 @@ kubernetesJobs:
   enabled: false
   # Accepts any certificate from kubelets. Those of kubeadm, kind and some others are self-signed.
   insecureKubelets: false
+  # The only pods whose metrics may claim another namespace, pod or node than their own, such as monitoring/kube-state-metrics.
+  # Each entry is a namespace and a value of the label app.kubernetes.io/name. Required, if only as [], once a user has a scope.
+  # Default: all pods.
+  trustedExporters:
 
 checks:
   # Runs `barograph check` on the new files before an installation or upgrade, which fails if they are invalid.
@@ -94,14 +117,14 @@ backup:
   # A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
   secretName: ""
 
-# Encrypts the traffic between nodes. Set both names or neither. After turning it on or off, delete all pods at once:
-# a rolling update stops at the first pod, which cannot reach the others.
+# Your own certificates for the traffic between nodes, in place of a cluster key. Set all three values or none. After turning
+# it on or off, delete all pods at once: a rolling update stops at the first pod, which cannot reach the others.
 clusterTLS:
   # A Secret with tls.crt, tls.key and ca.crt, as cert-manager writes it.
   secretName: ""
   # A Secret whose entry "keys" has the gossip keys.
   gossipSecretName: ""
-  # A DNS name that a certificate must have to count as a node's. Set it if the issuer also signs for other workloads.
+  # A DNS name that a certificate must have to count as a node's.
   serverName: ""
 
 ingress:
@@ -118,7 +141,7 @@ disruptionBudget:
   # including those that are only catching up.
   unhealthyPodEvictionPolicy: ""
 
-# Grants the permissions that kubernetes_sd_configs needs.
+# Grants the permissions for discovery, if the configuration has kubernetes_sd_configs or scrape_config_files, or names the pod's token.
 rbac:
   enabled: true
 
@@ -132,12 +155,12 @@ securityContext: {}
 probeScheme: HTTP
 
 service:
-  # The type of the service for clients: ClusterIP, NodePort or LoadBalancer. Add users before you expose it. Default: ClusterIP.
+  # The type of the service for clients: ClusterIP, NodePort or LoadBalancer. Default: ClusterIP.
   type: ""
 
 # Admits only the cluster's own pods to the ports between nodes.
 networkPolicy:
-  enabled: false
+  enabled: true
   # Who may connect to the other ports, as entries of a NetworkPolicy's "from". Default: everybody.
   clients: []
 

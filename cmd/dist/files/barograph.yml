@@ -1,7 +1,7 @@
 # The keys are those of prometheus.yml, and Barograph's own below `barograph:`. After a change:
 #
-#   barograph check config /etc/barograph/barograph.yml
-#   systemctl reload barograph
+#   sudo barograph check config /etc/barograph/barograph.yml
+#   sudo systemctl reload barograph
 
 global:
   scrape_interval: 15s
@@ -21,8 +21,12 @@ rule_files:
 #     static_configs:
 #       - targets: [localhost:9100]
 
-# Samples are kept for 30 days. A size also limits them.
 # barograph:
+#   # Without users, the node serves only this machine. `barograph token new` prints an entry for this list.
+#   access:
+#     users:
+#       - {name: grafana, roles: [read], scope: all, token_sha256: HASH}
+#   # Samples are kept for 30 days. A size also limits them.
 #   retention:
 #     time: 30d
 #     size: 500GiB

@@ -12,6 +12,8 @@ rules:
 users:
   - {name: ops, roles: [admin], token_sha256: aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa}
 backup: {url: 's3://backups/barograph', secretName: s3}
+access: {secretName: ""}
+trust: {secretName: ""}
 clusterTLS: {secretName: node-certificate, gossipSecretName: gossip-keys, serverName: nodes.example.org}
 ingress: {host: metrics.example.org, className: nginx, tlsSecretName: web, annotations: {a: b}}
 serviceAccountAnnotations: {a: b}

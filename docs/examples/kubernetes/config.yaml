@@ -10,5 +10,24 @@ metadata:
     app.kubernetes.io/version: 0.9.0
 data:
   barograph.yml: |
+    barograph:
+      access:
+        users:
+        - name: admin
+          roles:
+          - admin
+          scope: all
+          token_file: /etc/barograph-tokens/admin
+        - name: reader
+          roles:
+          - read
+          scope: all
+          token_file: /etc/barograph-tokens/reader
+        - name: writer
+          roles:
+          - write
+          scope: all
+          token_file: /etc/barograph-tokens/writer
     global:
       scrape_interval: 15s
+    # end

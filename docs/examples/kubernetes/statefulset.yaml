@@ -59,6 +59,7 @@ spec:
             - --cluster.name=$(NAMESPACE)
             - --cluster.join=dns+barograph-nodes
             - --cluster.bootstrap-expect=3
+            - --cluster.key-file=/etc/barograph-key/key
           env:
             - name: NAMESPACE
               valueFrom:
@@ -68,6 +69,8 @@ spec:
               value: "true"
             - name: TMPDIR # Imports need a temporary file, and only the volume is writable.
               value: /data
+            - name: BAROGRAPH_TOKEN_FILE # For the commands of kubectl exec.
+              value: /etc/barograph-tokens/admin
           ports:
             - name: http
               containerPort: 11013
@@ -116,10 +119,20 @@ spec:
               mountPath: /data
             - name: config
               mountPath: /etc/barograph
+            - name: tokens
+              mountPath: /etc/barograph-tokens
+            - name: cluster-key
+              mountPath: /etc/barograph-key
       volumes:
         - name: config
           configMap:
             name: barograph
+        - name: tokens
+          secret:
+            secretName: "barograph-tokens"
+        - name: cluster-key
+          secret:
+            secretName: "barograph-key"
   volumeClaimTemplates:
     - metadata:
         name: data

@@ -12,6 +12,9 @@
 {{- if .Values.zones.enabled }}
 - --cluster.zone=$(ZONE)
 {{- end }}
+{{- if eq (include "barograph.trustMode" .) "key" }}
+- --cluster.key-file=/etc/barograph-key/key
+{{- end }}
 {{- if .Values.clusterTLS.secretName }}
 - --cluster.tls-cert-file=/etc/barograph-tls/tls.crt
 - --cluster.tls-key-file=/etc/barograph-tls/tls.key

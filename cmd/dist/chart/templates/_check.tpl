@@ -42,6 +42,11 @@ another pod may hold it.
 {{- $mounts = append $mounts (dict "name" "alertmanager" "mountPath" "/etc/barograph-alertmanager") }}
 {{- end }}
 
+{{- if eq (include "barograph.accessMode" .) "tokens" }}
+{{- $volumes = append $volumes (dict "name" "tokens" "secret" (dict "secretName" (include "barograph.tokensSecret" .) "optional" true)) }}
+{{- $mounts = append $mounts (dict "name" "tokens" "mountPath" "/etc/barograph-tokens") }}
+{{- end }}
+
 {{- with .Values.clusterTLS.secretName }}
 {{- $volumes = append $volumes (dict "name" "tls" "secret" (dict "secretName" . "optional" true)) }}
 {{- $mounts = append $mounts (dict "name" "tls" "mountPath" "/etc/barograph-tls") }}

@@ -30,10 +30,13 @@ app.kubernetes.io/name: {{ include "barograph.name" . }}
 {{- toYaml (mergeOverwrite $labels (default dict .Values.podLabels) (include "barograph.labels" . | fromYaml)) }}
 {{- end }}
 
-{{/* The configuration file: config, with the users, the backup, the dashboards, the rule files and the jobs for Kubernetes added. */}}
+{{/*
+The configuration file: config, with the users, the backup, the dashboards, the rule files and the jobs for Kubernetes added. Its last
+line tells the nodes that it is complete, even if it ends with a user.
+*/}}
 {{- define "barograph.config" -}}
 {{- $config := deepCopy (default dict .Values.config) }}
-{{- with .Values.users }}{{ $_ := mergeOverwrite $config (dict "barograph" (dict "access" (dict "users" .))) }}{{ end }}
+{{- with include "barograph.access" . | fromYaml }}{{ $_ := set $config "barograph" (set (default dict $config.barograph) "access" .) }}{{ end }}
 {{- with .Values.backup.url }}{{ $_ := mergeOverwrite $config (dict "barograph" (dict "backup" (dict "url" .))) }}{{ end }}
 {{- if or (.Values.dashboards).files (.Values.dashboards).configMaps }}
 {{- $_ := mergeOverwrite $config (dict "barograph" (dict "ui" (dict "dashboards" "/etc/barograph-dashboards"))) }}
@@ -41,14 +44,14 @@ app.kubernetes.io/name: {{ include "barograph.name" . }}
 {{- if .Values.rules }}{{ $_ := set $config "rule_files" (append (default list $config.rule_files) "rules-*.yml") }}{{ end }}
 {{- if (.Values.kubernetesJobs).enabled }}
 {{- $jobs := default list $config.scrape_configs }}
-{{- $own := dict }}
-{{- range $jobs }}{{ $_ := set $own (toString .job_name) true }}{{ end }}
+{{- $own := include "barograph.ownJobs" . | fromJsonArray }}
 {{- range include "barograph.kubernetesJobs" . | fromYamlArray }}
-{{- if not (hasKey $own .job_name) }}{{ $jobs = append $jobs . }}{{ end }}
+{{- if not (has .job_name $own) }}{{ $jobs = append $jobs . }}{{ end }}
 {{- end }}
 {{- $_ := set $config "scrape_configs" $jobs }}
 {{- end }}
 {{- toYaml $config }}
+# end
 {{- end }}
 
 {{/* The data of the ConfigMap with the configuration file and the rule files. */}}

@@ -5,5 +5,9 @@ metadata:
   name: {{ include "barograph.name" . }}
   labels:
     {{- include "barograph.objectLabels" $ | nindent 4 }}
+  {{- with include "barograph.generated" . | fromJsonArray }}
+  annotations:
+    barograph/generated: {{ toJson . | quote }}
+  {{- end }}
 data:
   {{- include "barograph.configFiles" . | nindent 2 }}

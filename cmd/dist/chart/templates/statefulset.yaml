@@ -4,7 +4,10 @@
 {{- if and .Values.clusterTLS.serverName (empty .Values.clusterTLS.secretName) }}
 {{- fail "clusterTLS.serverName requires clusterTLS.secretName" }}
 {{- end }}
-{{- /* The chart of 0.4.0 had no such check, so an upgrade only gets a warning in the notes. */}}
+{{- /* Earlier charts lacked these two checks, so an upgrade only gets a warning in the notes. */}}
+{{- if and .Values.clusterTLS.secretName (empty .Values.clusterTLS.serverName) (not .Release.IsUpgrade) }}
+{{- fail "set clusterTLS.serverName to a DNS name that only the nodes' certificate has; otherwise every certificate of its issuer can pass as a node's" }}
+{{- end }}
 {{- if and (include "barograph.lacksZoneLabel" .) (not .Release.IsUpgrade) }}
 {{- fail "zones.enabled needs Kubernetes 1.35, which gives pods the label topology.kubernetes.io/zone; if yours get it in another way, set zones.skipVersionCheck" }}
 {{- end }}
@@ -24,6 +27,8 @@
 {{- if (.Values.dashboards).files }}
 {{- $dashboards = append $dashboards (printf "%s-dashboard-files" (include "barograph.name" .)) }}
 {{- end }}
+{{- $access := include "barograph.accessMode" . }}
+{{- $trust := include "barograph.trustMode" . }}
 {{- $extraEnv := dict }}
 {{- range .Values.extraEnv }}{{ $_ := set $extraEnv .name true }}{{ end }}
 apiVersion: apps/v1
@@ -86,6 +91,18 @@ spec:
             {{- if not $extraEnv.TMPDIR }}
             - name: TMPDIR # Imports need a temporary file, and only the volume is writable.
               value: /data
+            {{- end }}
+            {{- if and (eq $access "tokens") (not $extraEnv.BAROGRAPH_TOKEN_FILE) }}
+            - name: BAROGRAPH_TOKEN_FILE # For the commands of kubectl exec.
+              value: /etc/barograph-tokens/admin
+            {{- end }}
+            {{- if and (eq $access "open") (not $extraEnv.BAROGRAPH_OPEN_ACCESS) }}
+            - name: BAROGRAPH_OPEN_ACCESS # Keeps the node open while a rollback to 0.8.0 has already changed its file.
+              value: "true"
+            {{- end }}
+            {{- if and (eq $trust "network") (not $extraEnv.BAROGRAPH_TRUSTED_NETWORK) }}
+            - name: BAROGRAPH_TRUSTED_NETWORK
+              value: "true"
             {{- end }}
             {{- if .Values.zones.enabled }}
             - name: ZONE
@@ -158,6 +175,14 @@ spec:
               mountPath: /data
             - name: config
               mountPath: /etc/barograph
+            {{- if eq $access "tokens" }}
+            - name: tokens
+              mountPath: /etc/barograph-tokens
+            {{- end }}
+            {{- if eq $trust "key" }}
+            - name: cluster-key
+              mountPath: /etc/barograph-key
+            {{- end }}
             {{- if .Values.clusterTLS.secretName }}
             - name: tls
               mountPath: /etc/barograph-tls
@@ -181,6 +206,16 @@ spec:
         - name: config
           configMap:
             name: {{ include "barograph.name" . }}
+        {{- if eq $access "tokens" }}
+        - name: tokens
+          secret:
+            secretName: {{ include "barograph.tokensSecret" . | quote }}
+        {{- end }}
+        {{- if eq $trust "key" }}
+        - name: cluster-key
+          secret:
+            secretName: {{ include "barograph.keySecret" . | quote }}
+        {{- end }}
         {{- with .Values.clusterTLS }}
         {{- if .secretName }}
         - name: tls

@@ -1,0 +1,3 @@
+# Without a cluster, the chart renders only if its Secrets are named.
+access: {secretName: barograph-tokens}
+trust: {secretName: barograph-key}
