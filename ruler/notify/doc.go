@@ -18,11 +18,11 @@
 //
 // # Retries
 //
-// Requests that fail, time out or get 5xx or 429 are retried, with a backoff of up to 15 seconds, until the alert expires. A
+// Requests that fail are retried, with a backoff of up to 15 seconds, until the alert expires. A
 // firing alert expires at its EndsAt, which the ruler keeps ahead of the clock; a resolved one 15 minutes after it was
 // queued last.
 //
-// Any other status than 2xx is a rejection. 400, 413 and 422 may concern only some of the alerts: the batch is split in
+// Only 400, 413 and 422 are rejections. They may concern only some of the alerts: the batch is split in
 // halves and sent again until the rejected alerts are alone. They are dropped and logged. Alertmanager before 0.27 rejects
 // label names such as host.name; then host_name is sent.
 //

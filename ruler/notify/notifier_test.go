@@ -43,7 +43,7 @@ func status(code int) func(http.ResponseWriter, *http.Request) {
 // and in order.
 func TestEachByItself(t *testing.T) {
 	for name, bad := range map[string]func(http.ResponseWriter, *http.Request){
-		"down": status(503), "overloaded": status(429),
+		"down": status(503), "overloaded": status(429), "unauthorized": status(401), "not found": status(404),
 		"hangs": func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() },
 	} {
 		t.Run(name, func(t *testing.T) {

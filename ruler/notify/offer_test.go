@@ -76,24 +76,22 @@ func TestRefusedAlertStandsAlone(t *testing.T) {
 	}
 }
 
-// A receiver that rejects everything does not get a request for each alert, and only one if the status concerns the client.
+// A receiver that rejects everything does not get a request for each alert.
 func TestAllRefused(t *testing.T) {
-	for code, most := range map[int]int{400: 60, 401: 1, 404: 1} {
-		bubble.Test(t, func(t *testing.T) {
-			net := newNetwork()
-			a := net.up(t, "a:1", status(code))
-			with(t, Options{Dial: net.dial}, one, func(n *Notifier, reg *prometheus.Registry) {
-				var alerts []Alert
-				for i := range 256 {
-					alerts = append(alerts, firing(fmt.Sprint(i)))
-				}
-				n.Send(alerts)
-				time.Sleep(time.Minute)
-				require.LessOrEqual(t, a.tried(), most)
-				require.Equal(t, 256.0, total(t, reg, "barograph_notifications_dropped_total", dropRefused))
-			})
+	bubble.Test(t, func(t *testing.T) {
+		net := newNetwork()
+		a := net.up(t, "a:1", status(400))
+		with(t, Options{Dial: net.dial}, one, func(n *Notifier, reg *prometheus.Registry) {
+			var alerts []Alert
+			for i := range 256 {
+				alerts = append(alerts, firing(fmt.Sprint(i)))
+			}
+			n.Send(alerts)
+			time.Sleep(time.Minute)
+			require.LessOrEqual(t, a.tried(), 60)
+			require.Equal(t, 256.0, total(t, reg, "barograph_notifications_dropped_total", dropRefused))
 		})
-	}
+	})
 }
 
 // If the Alertmanager becomes unavailable while rejected alerts are searched, the others are retried.

@@ -71,7 +71,7 @@ func (t *target) post(ctx context.Context, url string, batch []*entry, plain boo
 // judge returns the meaning of a response other than 2xx.
 func judge(status int, text string) error {
 	r := &refusal{status: status, text: strings.ToValidUTF8(strings.TrimSpace(text), "\ufffd")}
-	if status/100 == 5 || status == http.StatusTooManyRequests {
+	if !r.ofAlerts() {
 		return errors.New(r.Error())
 	}
 	return r

@@ -84,7 +84,7 @@ func (l *list) remoteWrite() {
 			l.add(Problem{
 				ID: remoteWriteRejected, about: d.ID,
 				Text: fmt.Sprintf("Remote write to %s has recently lost samples, which will not be sent again: %s.", d.ID, strings.TrimSuffix(d.Rejection, ".")),
-				Mend: "Check the credentials, the receiver's limits and the writers' clocks. Drop series that the receiver never accepts with write_relabel_configs.",
+				Mend: "Check the receiver's limits and the writers' clocks. Drop series that the receiver never accepts with write_relabel_configs.",
 			})
 		}
 	}

@@ -117,7 +117,7 @@ func (d *badDay) stop(n *testNode) {
 }
 
 func (d *badDay) refuse() {
-	status := d.pick(http.StatusServiceUnavailable, http.StatusServiceUnavailable, http.StatusTooManyRequests, http.StatusForbidden)
+	status := d.pick(http.StatusServiceUnavailable, http.StatusUnprocessableEntity, http.StatusTooManyRequests, http.StatusForbidden)
 	d.respond(func(bool) int { return status })
 }
 

@@ -3,8 +3,6 @@ package sender
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -17,17 +15,9 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-const (
-	// stallTimeout is the time without a response after which a failed attempt ends the task. The leader then plans it again,
-	// possibly for another node, and its samples leave the memory meanwhile.
-	stallTimeout = 15 * time.Second
-	// A destination that lags by more than farBehind keeps its backlog if the receiver denies access. It then gets one sample
-	// every deniedInterval.
-	farBehind      = 5 * time.Minute
-	deniedInterval = time.Minute
-)
-
-var errDenied = errors.New("the backlog is kept, and one sample is tried each minute")
+// stallTimeout is the time without a response after which a failed attempt ends the task. The leader then plans it again,
+// possibly for another node, and its samples leave the memory meanwhile.
+const stallTimeout = 15 * time.Second
 
 // certainty says whether the receiver may already have a sample. The samples of a series pass through these in order.
 type certainty int
@@ -50,8 +40,6 @@ type delivery struct {
 	responded atomic.Int64
 	// probe is set if the receiver may be down. One request then goes ahead of the others.
 	probe bool
-	// scout is set if a backlog is at stake. A single sample then finds out whether the receiver grants access.
-	scout bool
 	// unanswered is set if a request that has failed may have been applied.
 	unanswered atomic.Bool
 
@@ -63,10 +51,8 @@ type delivery struct {
 }
 
 func newDelivery(to *destination, t task, now int64, abort context.CancelCauseFunc) *delivery {
-	return &delivery{to: to, task: t, now: now, abort: abort, began: time.Now(), probe: to.memory.failed, scout: t.Lag > farBehind}
+	return &delivery{to: to, task: t, now: now, abort: abort, began: time.Now(), probe: to.memory.failed}
 }
-
-func (d *delivery) lag() time.Duration { return d.task.Lag + time.Since(d.began) }
 
 func (d *delivery) progress() { d.responded.Store(int64(time.Since(d.began))) }
 
@@ -105,10 +91,7 @@ func (d *delivery) sendWaves(ctx context.Context, runs, wave []run) error {
 			wave = wave[:0]
 			for i := range runs {
 				r := &runs[i]
-				if n := d.count(r, c); n > 0 && d.scout {
-					wave, d.scout = append(wave, r.cut(1)), false
-					break
-				} else if n > 0 {
+				if n := d.count(r, c); n > 0 {
 					wave = append(wave, r.cut(min(n, limit)))
 				}
 			}
@@ -119,9 +102,7 @@ func (d *delivery) sendWaves(ctx context.Context, runs, wave []run) error {
 			if err == nil && len(refused) > 0 {
 				err = d.separate(ctx, d.dropSettled(ctx, refused))
 			}
-			if errors.Is(err, errDenied) {
-				return err
-			} else if err != nil {
+			if err != nil {
 				return cmp.Or(context.Cause(ctx), err)
 			}
 		}
@@ -247,10 +228,6 @@ func (d *delivery) send(ctx context.Context, runs []run, c certainty) (refusal *
 		d.drop(runs, c, response)
 	}
 	d.settle(runs)
-	if response.Denied && d.lag() > farBehind {
-		d.to.client.Pause(time.Now().Add(deniedInterval), response.Rejection)
-		return nil, fmt.Errorf("%w; %w", response.Rejection, errDenied)
-	}
 	return nil, nil
 }
 

@@ -75,12 +75,6 @@ func (d *destination) attempted(a client.Attempt) {
 	}
 }
 
-// behind reports whether the running task sends a backlog, and not merely what was written since the last one.
-func (d *destination) behind() bool {
-	run := d.delivery.Load()
-	return run != nil && run.lag() > 2*(min(time.Duration(d.Config.Queue.BatchSendDeadline), maxInterval)+time.Second)
-}
-
 // report records the outcome of a task. It logs when tasks begin to fail, and when they succeed again.
 func (d *destination) report(err error) {
 	d.mu.Lock()

@@ -266,7 +266,7 @@ func TestOutOfOrderAppendsAreCountedFromTheStartOfADestination(t *testing.T) {
 
 func TestRateLimit(t *testing.T) {
 	limited := func(bool) int { return http.StatusTooManyRequests }
-	for keys, lost := range map[string][2]float64{"": {5, 0}, "retry_on_http_429: false": {5, 60}, "retry_on_http_429: true": {0, 0}} {
+	for keys, lost := range map[string][2]float64{"": {0, 0}, "retry_on_http_429: false": {5, 60}, "retry_on_http_429: true": {0, 0}} {
 		t.Run(keys, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				w := newWorld(t, 1)
@@ -290,25 +290,23 @@ func TestRateLimit(t *testing.T) {
 	}
 }
 
-func TestDeniedAccessKeepsTheBacklog(t *testing.T) {
+func TestDeniedAccessLosesNothing(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1)
 		w.startAll(oneDestination)
 		n := w.nodes[0]
 		time.Sleep(time.Minute)
-		w.respond(unavailable)
-		w.scrape(20, 15*time.Second, 10*time.Minute)
 		requests := 0
 		w.respond(func(bool) int { requests++; return http.StatusUnauthorized })
-		time.Sleep(10*time.Minute - time.Second)
-		require.Equal(t, 10, locked(w, func() int { return requests }))
+		w.scrape(20, 15*time.Second, 10*time.Minute)
+		require.InDelta(t, 10, locked(w, func() int { return requests }), 1)
 		require.Equal(t, Failing, n.status().State)
-		require.Contains(t, n.status().Error, "401 Unauthorized: not now; the backlog is kept")
+		require.Contains(t, n.status().Error, "401 Unauthorized: not now")
 
 		w.respond(nil)
 		time.Sleep(90 * time.Second)
-		require.Len(t, w.missing(nil), 10)
-		require.EqualValues(t, 10, n.metric("dropped_samples_total", "rejected"))
+		require.Empty(t, w.missing(nil))
+		require.Zero(t, n.metric("dropped_samples_total", "rejected"))
 		require.Equal(t, Sending, n.status().State)
 	})
 }

@@ -59,7 +59,7 @@ type Options struct {
 	Promotion func() *Promotion
 	// Secondary reports whether another active site sends in the place of this one. It may be nil.
 	Secondary func() bool
-	// Client has the options for all clients. The Sender sets OnAttempt, Behind, Grace and Logger.
+	// Client has the options for all clients. The Sender sets OnAttempt, Grace and Logger.
 	Client     client.Options
 	Now        func() time.Time      // the cluster's time; default time.Now
 	Logger     *slog.Logger          // nil discards logs

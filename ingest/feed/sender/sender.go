@@ -119,7 +119,7 @@ func (s *Sender) open(e Entry, old *destination) *destination {
 	}
 	if d.Err == nil {
 		opts := s.opts.Client
-		opts.OnAttempt, opts.Behind, opts.Logger = d.attempted, d.behind, d.logger
+		opts.OnAttempt, opts.Logger = d.attempted, d.logger
 		opts.Grace = responseGrace
 		d.client, d.Err = client.New(e.Config, opts)
 	}

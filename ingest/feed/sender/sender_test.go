@@ -242,12 +242,12 @@ func TestRejectedSamplesAreDropped(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1)
 		w.startAll(oneDestination)
-		w.respond(func(bool) int { return http.StatusUnauthorized })
+		w.respond(func(bool) int { return http.StatusUnprocessableEntity })
 		w.write("a", now(), now()+1)
 		time.Sleep(time.Minute)
 		n := w.nodes[0]
 		require.EqualValues(t, 2, n.metric("dropped_samples_total", "rejected"))
-		require.Contains(t, n.status().Rejection, "401")
+		require.Contains(t, n.status().Rejection, "422")
 
 		w.respond(nil)
 		w.scrape(1, time.Minute, 11*time.Minute)

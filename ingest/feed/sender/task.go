@@ -35,7 +35,7 @@ type task struct {
 	Settled []series.Span `json:"settled,omitempty"`
 	// Future is that of the checkpoint.
 	Future int64 `json:"future,omitempty"`
-	// Lag is that of the queue when the task was planned.
+	// Lag is that of the queue when the task was planned. A worker of 0.8.0 needs it to keep a backlog.
 	Lag time.Duration `json:"lag,omitempty"`
 }
 

@@ -71,7 +71,7 @@ type world struct {
 		accepted, requests, refusals int
 		since                        int64 // Older samples are refused with the text tooOld.
 		tooOld                       string
-		denied                       map[sample]bool // The last request with the sample got a 4xx that was not about the order.
+		denied                       map[sample]bool // The last request with the sample got a 400 or 422.
 		receivedExemplars            []int64
 		receivedMetadata             int
 	}
@@ -390,7 +390,7 @@ func (w *world) receive(out http.ResponseWriter, r *http.Request) {
 	defer func() {
 		for _, s := range request.Timeseries {
 			for _, p := range s.Samples {
-				w.mu.denied[sample{s.Labels[0].Value, p.Timestamp}] = status/100 == 4
+				w.mu.denied[sample{s.Labels[0].Value, p.Timestamp}] = status == http.StatusBadRequest || status == http.StatusUnprocessableEntity
 			}
 		}
 	}()

@@ -31,6 +31,8 @@ const (
 	maxBodyBytes = 64 << 10
 	// maxRetryAfter bounds the pause that a receiver can ask for, so that a wrong clock does not stop sending for days.
 	maxRetryAfter = 10 * time.Minute
+	// deniedInterval is the time between two attempts while the receiver refuses the client or the URL.
+	deniedInterval = time.Minute
 )
 
 // outcome is the result of one attempt.
@@ -40,7 +42,7 @@ type outcome struct {
 	connected bool // the receiver may have seen the request
 	atomic    bool // see Result
 	conflict  bool // see Result
-	denied    bool // see Result
+	denied    bool // the receiver refuses any samples, because of the client or the URL
 	written   int  // see Result
 }
 
@@ -53,7 +55,7 @@ func (c *Client) attempt(ctx context.Context, req *request, retries int) outcome
 	if resp, err := c.post(traced, req.body, retries); err != nil {
 		o = outcome{err: err, retry: true}
 	} else {
-		o = resp.judge(c.config, req, c.opts.Behind())
+		o = resp.judge(c.config, req)
 		if now := time.Now(); o.retry {
 			c.Pause(now.Add(retryAfter(resp.header.Get("Retry-After"), now)), o.err)
 		}
@@ -143,18 +145,14 @@ func printable(s string) string {
 }
 
 // judge applies the rules in the package documentation to the response to req.
-func (r response) judge(c *Config, req *request, behind bool) outcome {
-	patient := behind
-	if explicit := c.Queue.RetryOnRateLimit; explicit != nil {
-		patient = *explicit
-	}
+func (r response) judge(c *Config, req *request) outcome {
 	var written int
 	var counted bool
 	if c.v2() { // Some receivers set the headers to 0 in responses to 1.0, whatever they have stored.
 		written, counted = r.written(req)
 	}
 	switch class := r.status / 100; {
-	case class == 2 && (!c.v2() || written == req.samples):
+	case class == 2 && (!c.v2() || written == req.samples), r.status == http.StatusAccepted && !counted:
 		return outcome{written: req.samples}
 	case class == 2 && !counted:
 		return outcome{err: fmt.Errorf("the receiver returned HTTP status %d without the counts of written samples, so it probably "+
@@ -163,18 +161,20 @@ func (r response) judge(c *Config, req *request, behind bool) outcome {
 		return outcome{written: written, err: fmt.Errorf("the receiver returned HTTP status %d, but wrote only %d of %d samples", r.status, written, req.samples)}
 	case class == 3:
 		return outcome{retry: true, err: r.error("; only redirects with status 307 or 308 are followed, and only with follow_redirects")}
-	case class != 4, r.status == http.StatusTooManyRequests && patient:
+	case r.status == http.StatusTooManyRequests:
+		return outcome{retry: c.Queue.RetryOnRateLimit == nil || *c.Queue.RetryOnRateLimit, err: r.error("")}
+	case class != 4, r.status == http.StatusRequestTimeout:
 		return outcome{retry: true, err: r.error("")}
 	case r.status == ingest.OwnCluster.Status() && strings.HasPrefix(r.text, ingest.OwnCluster.ID()):
 		return outcome{err: ErrOwnCluster}
+	case r.status == http.StatusBadRequest, r.status == http.StatusConflict:
+		return outcome{written: written, err: r.error(""), atomic: !counted, conflict: r.conflict()}
+	case r.status == http.StatusRequestEntityTooLarge, r.status == http.StatusUnprocessableEntity:
+		return outcome{written: written, err: r.error("")}
 	case r.status == http.StatusUnsupportedMediaType && c.v2():
-		return outcome{err: r.error("; if it does not understand remote write 2.0, set protobuf_message to " + messageV1)}
+		return outcome{denied: true, err: r.error("; if it does not understand remote write 2.0, set protobuf_message to " + messageV1)}
 	}
-	invalid := r.status == http.StatusBadRequest || r.status == http.StatusConflict
-	return outcome{
-		written: written, err: r.error(""), atomic: invalid && !counted, conflict: invalid && r.conflict(),
-		denied: r.status == http.StatusUnauthorized || r.status == http.StatusForbidden,
-	}
+	return outcome{denied: true, err: r.error("")}
 }
 
 // conflict reports whether a rejection is what a receiver answers to repeated samples. The protocol has no code for that, but

@@ -67,8 +67,6 @@ type Result struct {
 	Atomic bool
 	// Conflict is set if the receiver objects to duplicates or to the order of samples, and not to their age.
 	Conflict bool
-	// Denied is set if the rejection has status 401 or 403.
-	Denied bool
 	// Repeated is set if an attempt that failed may have been applied.
 	Repeated bool
 }
@@ -173,6 +171,11 @@ func (c *Client) Send(ctx context.Context, runs iter.Seq[Run]) (Result, error) {
 		if errors.Is(o.err, ErrOwnCluster) {
 			return Result{Repeated: repeated}, o.err
 		}
+		if o.denied {
+			cause = o.err
+			c.Pause(time.Now().Add(deniedInterval), cause)
+			continue
+		}
 		if !o.retry {
 			c.failures.Store(0)
 			if !o.atomic { // Otherwise the caller may send these samples again.
@@ -182,7 +185,7 @@ func (c *Client) Send(ctx context.Context, runs iter.Seq[Run]) (Result, error) {
 			}
 			return Result{
 				Written: o.written, Omitted: req.omitted, Rejection: o.err, Repeated: repeated,
-				Atomic: o.atomic, Conflict: o.conflict, Denied: o.denied,
+				Atomic: o.atomic, Conflict: o.conflict,
 			}, nil
 		}
 		repeated = repeated || o.connected

@@ -61,7 +61,6 @@ func TestRequestHeaders(t *testing.T) {
 }
 
 func TestResponses(t *testing.T) {
-	const retry429 = "queue_config: {retry_on_http_429: true}"
 	retried := Result{Written: 3, Repeated: true}
 	for name, c := range map[string]struct {
 		keys      string
@@ -75,9 +74,12 @@ func TestResponses(t *testing.T) {
 		"400 with an ID":         {"", respond(400, "err-sample-duplicate-timestamp"), Result{Atomic: true, Conflict: true}, "400"},
 		"409 for the age":        {"", respond(409, "add 2 samples: out of bounds"), Result{Atomic: true}, "409"},
 		"409":                    {"", respond(409, ""), Result{Atomic: true, Conflict: true}, "409 Conflict"},
-		"401":                    {"", respond(401, ""), Result{Denied: true}, "401 Unauthorized"},
-		"429":                    {"", respond(429, ""), Result{}, "429"},
-		"429 retried":            {retry429, respond(429, ""), retried, ""},
+		"401":                    {"", respond(401, ""), Result{Written: 3}, ""},
+		"404":                    {"", respond(404, ""), Result{Written: 3}, ""},
+		"408":                    {"", respond(408, ""), retried, ""},
+		"413":                    {"", respond(413, ""), Result{}, "413"},
+		"429":                    {"", respond(429, ""), retried, ""},
+		"429 not retried":        {"queue_config: {retry_on_http_429: false}", respond(429, ""), Result{}, "429"},
 		"500":                    {"", respond(500, ""), retried, ""},
 		"connection lost":        {"", func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }, retried, ""},
 		"timeout":                {"", func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }, retried, ""},
@@ -90,7 +92,7 @@ func TestResponses(t *testing.T) {
 		"2.0 in part":            {useV2, respond(204, "", samplesWritten, "1"), Result{Written: 1}, "only 1 of 3"},
 		"2.0 and 400":            {useV2, respond(400, "", samplesWritten, "2"), Result{Written: 2}, "400"},
 		"2.0 and plain 400":      {useV2, respond(400, ""), Result{Atomic: true}, "400"},
-		"2.0 and 415":            {useV2, respond(415, ""), Result{}, "set protobuf_message to prometheus.WriteRequest"},
+		"2.0 and 202":            {useV2, respond(202, ""), Result{Written: 3}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
@@ -110,6 +112,21 @@ func TestResponses(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A receiver that does not understand the protocol gets a request each minute, and loses nothing.
+func TestUnsupportedProtocol(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r, start := newReceiver(t, respond(415, "")), time.Now()
+		c := r.client(t, configOf(t, useV2, ""), Options{})
+		ctx, cancel := context.WithTimeout(t.Context(), 150*time.Second)
+		defer cancel()
+
+		res, err := c.Send(ctx, slices.Values(threeSamples(c)))
+		require.Zero(t, res)
+		require.ErrorContains(t, err, "set protobuf_message to prometheus.WriteRequest")
+		require.Equal(t, []time.Duration{0, time.Minute, 2 * time.Minute}, offsets(r, start))
+	})
 }
 
 func TestBackoff(t *testing.T) {
@@ -307,7 +324,7 @@ func TestErrorsHaveNoSecrets(t *testing.T) {
 		"payments has neither sesame nor from-a-file":                      "payments has neither <secret> nor <secret>",
 		strings.Repeat(".", maxErrorBytes-len("<secret>")) + "from-a-file": ".<secret>",
 	} {
-		c := newReceiver(t, respond(http.StatusNotFound, body)).client(t, configOf(t, keys, dir), Options{})
+		c := newReceiver(t, respond(http.StatusBadRequest, body)).client(t, configOf(t, keys, dir), Options{})
 		result, err := c.Send(t.Context(), slices.Values(threeSamples(c)))
 		require.NoError(t, err)
 		require.ErrorContains(t, result.Rejection, want)

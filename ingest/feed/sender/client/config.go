@@ -70,7 +70,7 @@ type QueueConfig struct {
 	// MinBackoff is the delay before the first retry. It doubles up to MaxBackoff.
 	MinBackoff model.Duration `yaml:"min_backoff"`
 	MaxBackoff model.Duration `yaml:"max_backoff"`
-	// RetryOnRateLimit retries requests that get status 429. By default, only those of a backlog are retried.
+	// RetryOnRateLimit retries requests that get status 429. The default is true.
 	RetryOnRateLimit *bool `yaml:"retry_on_http_429"`
 
 	// Capacity and MinShards have no effect.

@@ -8,19 +8,20 @@
 //
 // # Responses
 //
-//	2xx                          written
-//	5xx, network error, timeout  retried until the context ends
-//	429                          retried with retry_on_http_429, and by default for a backlog; otherwise rejected
-//	3xx                          307 and 308 are followed; anything else is retried
-//	other 4xx                    rejected: the samples are lost
+//	2xx                               written
+//	400, 409, 413, 422                rejected: the samples are lost
+//	5xx, 408, network error, timeout  retried until the context ends
+//	429                               retried, unless retry_on_http_429 is false
+//	3xx                               307 and 308 are followed; anything else is retried
+//	other 4xx                         retried each minute, since they are not about the samples (docs/decisions/0030)
 //
-// These are Prometheus' rules, except for backlogs and redirects. After 301, 302 or 303, an HTTP client continues with a GET
-// without the body, and the 200 of a login page would pass for an acknowledgement.
+// After 301, 302 or 303, an HTTP client continues with a GET without the body, and the 200 of a login page would pass for an
+// acknowledgement.
 //
-// A receiver that only knows protocol 1.0 answers a request of 2.0 with 415, or with a 2xx that lacks the headers with
-// the counts of written samples. Both are rejections, as in Prometheus, and do not hold the data back. The specification
-// forbids retrying them. Also, a proxy may have removed the headers from the response of a receiver that did store the
-// samples, which would then get the same request forever, and nothing newer.
+// A receiver that only knows protocol 1.0 may answer a request of 2.0 with a 2xx that lacks the headers with the counts of
+// written samples. That is a rejection, except for 202, with which a receiver queues a request. It is not retried, because a
+// proxy may have removed the headers from the response of a receiver that did store the samples, which would then get the same
+// request forever, and nothing newer.
 //
 // # Encoding
 //

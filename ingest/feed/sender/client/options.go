@@ -14,8 +14,6 @@ type Options struct {
 	ClusterID func() string
 	// OnAttempt is called after each HTTP request, possibly concurrently.
 	OnAttempt func(Attempt)
-	// Behind reports whether the requests carry a backlog. Status 429 is then retried, unless the entry forbids it.
-	Behind func() bool
 	// Grace is how long a request in flight may still take after its context has ended, so that the caller learns its outcome.
 	Grace time.Duration
 	// Dial opens connections; by default, over TCP.
@@ -43,9 +41,6 @@ func (o *Options) ensureDefaults() {
 	}
 	if o.OnAttempt == nil {
 		o.OnAttempt = func(Attempt) {}
-	}
-	if o.Behind == nil {
-		o.Behind = func() bool { return false }
 	}
 	if o.Dial == nil {
 		o.Dial = (&net.Dialer{}).DialContext
