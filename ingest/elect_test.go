@@ -139,7 +139,7 @@ func TestMixedBatch(t *testing.T) {
 	e.refused["c"] = ingest.Errorf(ingest.NotElected, "c")
 	sets := pairsSource{pairs("__name__", "x", "from", "a"), pairs("__name__", "y", "from", "b"), pairs("__name__", "z"), pairs("__name__", "w", "from", "c")}
 	mixed := func() *ingest.Batch {
-		b := &ingest.Batch{Source: sets}
+		b := &ingest.Batch{Source: sets, FromSender: true}
 		for i, times := range [][]int64{{104, 106, 105, 107}, {200, 201}, {1, 2}, {3}} {
 			from := uint32(len(b.Times))
 			for _, at := range times {

@@ -160,7 +160,7 @@ func rawKey(ps []series.Pair) ingest.Key {
 
 // batch has one float sample per set, at time t.
 func batch(t int64, sets ...[]series.Pair) *ingest.Batch {
-	b := &ingest.Batch{Source: pairsSource(sets)}
+	b := &ingest.Batch{Source: pairsSource(sets), FromSender: true}
 	for i, s := range sets {
 		b.Runs = append(b.Runs, ingest.Run{Key: rawKey(s), Floats: ingest.Span{From: uint32(i), To: uint32(i + 1)}})
 		b.Times, b.Values = append(b.Times, t), append(b.Values, float64(i))

@@ -13,7 +13,7 @@ const maxHeardRuns = 16
 // Hear tells the Elector that the senders of b are alive, without writing anything. It is for batches that have to wait or are
 // refused, so that an overload does not cause a failover.
 func (w *Writer) Hear(ctx context.Context, b *Batch) {
-	if w.opts.Elector == nil {
+	if w.opts.Elector == nil || !b.FromSender {
 		return
 	}
 	s := w.scratch.Get().(*scratch)

@@ -40,6 +40,8 @@ type Batch struct {
 
 	// Received is set if a client has sent the batch. The Writer then relabels its series.
 	Received bool
+	// FromSender is set if it comes from a client that may be one of an HA pair. Only such batches are deduplicated.
+	FromSender bool
 	// Accepted is set if the histograms have been accepted before: by another cluster, or by the pushed group that repeats them. The
 	// Writer then passes them on unchanged, whatever its limits are now.
 	Accepted bool

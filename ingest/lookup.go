@@ -453,7 +453,7 @@ func (w *Writer) retryLost(ctx context.Context, b *Batch, s *scratch, lost map[i
 
 // kept copies the elements of some runs that were not rejected before.
 func (s *scratch) kept(b *Batch, which []uint32) Batch {
-	rest := Batch{Source: subset{b.Source, which}}
+	rest := Batch{Source: subset{b.Source, which}, FromSender: b.FromSender}
 	for _, i := range which {
 		run, c := &b.Runs[i], Run{Key: b.Runs[i].Key, InOrderOnly: b.Runs[i].InOrderOnly}
 		c.Floats.From, c.Histograms.From, c.Exemplars.From =

@@ -57,7 +57,7 @@ func (w *Writer) write(ctx context.Context, b *Batch, forwarded bool) (Result, e
 		}
 		which := later.runs
 		rest := Batch{
-			Source: subset{b.Source, which}, Runs: make([]Run, len(which)), Received: b.Received, Accepted: b.Accepted,
+			Source: subset{b.Source, which}, Runs: make([]Run, len(which)), Received: b.Received, FromSender: b.FromSender, Accepted: b.Accepted,
 			Times: b.Times, Values: b.Values, Starts: b.Starts, Histograms: b.Histograms, Exemplars: b.Exemplars,
 		}
 		for k, i := range which {

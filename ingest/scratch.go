@@ -23,7 +23,7 @@ type scratch struct {
 	admittedCost int
 
 	// The deduplication of HA pairs.
-	origins []Origin // origin of each run; empty without an Elector
+	origins []Origin // origin of each run; empty if the batch is not deduplicated
 	votes   ballots
 
 	// Where the samples go: to the Store, to other coordinators, or into the next round.
@@ -45,7 +45,7 @@ func (w *Writer) begin(b *Batch, s *scratch) {
 
 	// The node that forwards a batch has deduplicated it.
 	s.origins = s.origins[:0]
-	if w.opts.Elector != nil && !s.forwarded {
+	if w.opts.Elector != nil && b.FromSender && !s.forwarded {
 		if cap(s.origins) < runs {
 			s.origins = make([]Origin, runs)
 		}

@@ -86,6 +86,9 @@ func (w *Writer) writeRound(ctx context.Context, b *Batch, forwarded bool) (Resu
 	}
 	w.setRelabeling(b, s)
 	s.histograms = w.histogramRules(b, forwarded)
+	if b.Received && !b.FromSender && w.opts.Elector != nil { // The same labels lose their replica label if a sender has them.
+		s.salt = w.salts.Mix(w.salts.Start(), s.salt, Key{})
+	}
 	if s.salt != (Key{}) {
 		toggleSalt(b.Runs, s.salt)
 		defer toggleSalt(b.Runs, s.salt) // The caller may append the batch again.

@@ -24,7 +24,7 @@ func parseKeys(text []byte, lengths ...int) (keys [][]byte, err error) {
 		}
 		key, err := base64.StdEncoding.Strict().AppendDecode(nil, line)
 		if err != nil {
-			return nil, fmt.Errorf("line %d is not base64, as `openssl rand -base64 32` writes it", number)
+			return nil, fmt.Errorf("line %d is not base64, or has several keys; each needs a line of its own", number)
 		}
 		if n := len(key); !slices.Contains(lengths, n) {
 			if _, err := hex.DecodeString(string(line)); err == nil {

@@ -21,11 +21,11 @@ func TestParseKeys(t *testing.T) {
 	for text, words := range map[string]string{
 		"":                                     "the file has no keys",
 		"#\n":                                  "the file has no keys",
-		"\nsecret!":                            "line 2 is not base64, as `openssl rand -base64 32` writes it",
+		"\nsecret!":                            "line 2 is not base64, or has several keys; each needs a line of its own",
 		key(31, 'a'):                           "the key on line 1 has 31 bytes; `openssl rand -base64 32` makes one of the right length",
 		key(16, 'a') + "\n" + key(16, 'a'):     "the key on line 2 is a duplicate",
 		strings.Join(many(key, 9), "\n"):       "more than 8 keys",
-		key(16, 'a') + " " + key(16, 'b') + "": "line 1 is not base64, as `openssl rand -base64 32` writes it",
+		key(16, 'a') + " " + key(16, 'b') + "": "line 1 is not base64, or has several keys; each needs a line of its own",
 		strings.Repeat("0f", 32):               "the key on line 1 is in hexadecimal, and not base64, as `openssl rand -base64 32` writes it",
 	} {
 		_, err := parseKeys([]byte(text), 16, 32)

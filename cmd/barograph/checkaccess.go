@@ -2,10 +2,14 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 
+	"github.com/barograph-db/barograph/cmd/barograph/access"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
+	"github.com/barograph-db/barograph/cmd/barograph/problems"
 	"github.com/barograph-db/barograph/cmd/barograph/webconfig"
 )
 
@@ -13,15 +17,24 @@ import (
 // only known with --url.
 func (c *configCheck) access(s streams, path string, f *config.File) error {
 	var flags map[string]string
+	var found struct{ Problems []problems.Problem }
 	if target := c.selectors.target; c.selectors.asks {
-		if err := (&clusterClient{target: target}).do(context.Background(), http.MethodGet, "status/flags", nil, &flags); err != nil {
-			return fmt.Errorf("read the flags of %s: %w", target.address(), err)
+		client, ctx := &clusterClient{target: target}, context.Background()
+		err := errors.Join(client.do(ctx, http.MethodGet, "status/flags", nil, &flags), client.do(ctx, http.MethodGet, "status/problems", nil, &found))
+		if err != nil {
+			return fmt.Errorf("read the status of %s: %w", target.address(), err)
 		}
 	}
 
-	if f.LacksAccess() && !webconfig.ChecksClients(*c.web) && flags["web.open-access"] != "true" {
-		fmt.Fprintf(s.err, "%s: note: without barograph.access, a node serves only its own machine. For other clients, add users, or set %s=true\n",
-			path, config.OpenAccessVariable)
+	hadUsers := slices.ContainsFunc(found.Problems, func(p problems.Problem) bool { return p.ID == "access-lost" || p.ID == "access-differs" })
+	switch {
+	case !f.LacksAccess():
+	case hadUsers:
+		fmt.Fprintf(s.out, "%s: warning: %s or its cluster has had users, so with this file, it refuses all clients. Restore barograph.access, or %s\n",
+			path, c.selectors.target.address(), access.OpenOnPurpose)
+	case !webconfig.ChecksClients(*c.web) && flags["web.open-access"] != "true":
+		fmt.Fprintf(s.err, "%s: note: without barograph.access, a node serves only its own machine. For other clients, add users, or set %s=true. "+
+			"With Prometheus' command line, they may read, and write with --web.enable-remote-write-receiver\n", path, config.OpenAccessVariable)
 	}
 
 	cluster := config.ClusterFlags{

@@ -68,7 +68,7 @@ func importCommand(app *kingpin.Application) command {
 		if err != nil {
 			return err
 		}
-		opts.AllowMissing = allowMissing
+		opts.AllowMissing, opts.RemoveExternalLabels = allowMissing, from.choseExternal && !from.keepExternal
 		if kind == dirInput {
 			opts.Paths = paths
 		} else if opts.Source, err = from.options(paths[0]); err != nil {

@@ -15,12 +15,15 @@ type urlFlags struct {
 	match        []string
 	rate         units.Base2Bytes
 	keepExternal bool
+	// choseExternal is set if keepExternal is not the default.
+	choseExternal bool
 }
 
 func (f *urlFlags) register(clause *kingpin.CmdClause) {
 	clause.Flag("match", "For a URL: import only the series that match this selector. Can be repeated.").PlaceHolder("SELECTOR").StringsVar(&f.match)
 	clause.Flag("rate", "For a URL: bytes per second to read from the source, such as 10MiB. Default: no limit.").PlaceHolder("BYTES").BytesVar(&f.rate)
-	clause.Flag("keep-external-labels", "For a URL: keep the external labels that Prometheus adds to its series.").BoolVar(&f.keepExternal)
+	clause.Flag("keep-external-labels", "For a URL: keep the external labels that Prometheus adds to its series; --no-keep-external-labels removes them. Default: keep those with which the server has these series.").
+		IsSetByUser(&f.choseExternal).BoolVar(&f.keepExternal)
 	f.source.registerSource(clause)
 }
 
@@ -29,7 +32,7 @@ func (f *urlFlags) used() string {
 	return firstSet([]namedFlag{
 		{"match", len(f.match) > 0},
 		{"rate", f.rate != 0},
-		{"keep-external-labels", f.keepExternal},
+		{"keep-external-labels", f.choseExternal},
 		{"source.token-file", f.source.tokenFile != ""},
 		{"source.tenant", f.source.tenant != ""},
 		{"source.header", len(f.source.headers) > 0},

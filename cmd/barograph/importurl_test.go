@@ -191,3 +191,41 @@ func TestImportSaysThatItRetries(t *testing.T) {
 	require.Equal(t, 1, code)
 	require.Regexp(t, "warning: .*starting.*; retrying", errOut)
 }
+
+// An import keeps the external labels with which the source's series have already arrived, and only those.
+func TestImportContinuesTheSeriesOfRemoteWrite(t *testing.T) {
+	config := filepath.Join(t.TempDir(), "prometheus.yml")
+	require.NoError(t, os.WriteFile(config, []byte("global: {external_labels: {cluster: dc1, env: prod, replica: a}}"), 0o600))
+	from := serving(t, t.TempDir(), "--config.file="+config)
+	put := func(p *process, text string) {
+		file := filepath.Join(t.TempDir(), "samples.prom")
+		require.NoError(t, os.WriteFile(file, []byte(text+" 7\n"), 0o600))
+		p.mustImport(file)
+	}
+	put(from, `sessions{instance="app"}`)
+	put(from, `stored{instance="app",env="prod"}`)
+
+	const labelled = `{instance="app",cluster="dc1",env="prod",replica=""}`
+	const bare = `{instance="app",cluster="",env="",replica=""}`
+	for name, c := range map[string]struct {
+		onServer, want, series string
+		flags                  []string
+	}{
+		"remote write":     {onServer: `sessions{instance="app",cluster="dc1",env="prod"}`, want: labelled, series: "1"},
+		"another sender":   {onServer: `sessions{instance="app",cluster="dc2",env="prod"}`, want: bare, series: "2"},
+		"another instance": {onServer: `sessions{instance="db",env="prod"}`, want: bare, series: "2"},
+		"a stored label":   {onServer: `stored{instance="app",env="prod"}`, want: bare, series: "1"},
+		"on request":       {onServer: `sessions{instance="app",cluster="dc1"}`, want: bare, series: "2", flags: []string{"--no-keep-external-labels"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			to := serving(t, t.TempDir())
+			put(to, c.onServer)
+			for range 2 {
+				to.mustImport(append(c.flags, "--match=sessions", from.url)...)
+			}
+			afterwards := time.Now().Add(time.Minute)
+			require.Equal(t, []string{"7"}, to.valuesAt("sessions"+c.want, afterwards))
+			require.Equal(t, []string{c.series}, to.valuesAt("count(sessions)", afterwards))
+		})
+	}
+}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
 	"github.com/barograph-db/barograph/ingest/intake"
+	"github.com/barograph-db/barograph/ingest/remotewrite"
 	"github.com/barograph-db/barograph/storage/backoff"
 	"github.com/barograph-db/barograph/storage/httpretry"
 )
@@ -119,6 +120,7 @@ func (n *rulesNode) send(ctx context.Context, request writeRequest) error {
 }
 
 func (n *rulesNode) post(ctx context.Context, header http.Header, body []byte) error {
+	header.Set(remotewrite.ImportHeader, "true")
 	request := apiclient.Request{Method: http.MethodPost, Path: "/api/v1/write", Header: header, Body: bytes.NewReader(body), Idempotent: true}
 	resp, err := n.client.Caller(apiclient.NoSamples, n.budget("write: ")).Do(ctx, request, apiclient.Limits{})
 	if err != nil {

@@ -32,7 +32,7 @@ func serveCommand(app *kingpin.Application) command {
 	clause.Flag(flag.LevelFlagName, flag.LevelFlagHelp).Default("info").SetValue(log.Level)
 	clause.Flag(flag.FormatFlagName, flag.FormatFlagHelp).Default("logfmt").SetValue(log.Format)
 	return command{clause: clause, run: func(s streams) error {
-		if err := cfg.Cluster.ReadEnvironment(os.Getenv); err != nil {
+		if err := cfg.ReadEnvironment(os.Getenv); err != nil {
 			return err
 		}
 		log.Writer = s.err

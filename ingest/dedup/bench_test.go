@@ -42,14 +42,14 @@ func BenchmarkWriter(b *testing.B) {
 			w, err := ingest.NewWriter(nothing{newMemory()}, opts)
 			require.NoError(b, err)
 			now := time.Now().UnixMilli()
-			first := &ingest.Batch{}
+			first := &ingest.Batch{FromSender: true}
 			add(first, pairs("__name__", "first", "cluster", "p", "__replica__", "a"), now, 1)
 			_, err = w.Append(b.Context(), first)
 			require.NoError(b, err)
 			order := rand.New(rand.NewPCG(1, 1)).Perm(count)
 			var batches []*ingest.Batch
 			for part := range slices.Chunk(order, perBatch) {
-				batch := &ingest.Batch{}
+				batch := &ingest.Batch{FromSender: true}
 				for _, i := range part {
 					add(batch, pairs("__name__", fmt.Sprint("x", i), "cluster", "p", "__replica__", c.replica), now, 1)
 				}

@@ -5,6 +5,9 @@
 //	{cluster="eu", __replica__="a", ...}   the cluster names the pair; the replica label is taken off,
 //	{cluster="eu", __replica__="b", ...}   so that both name one series
 //
+// Only remote write and OTLP are deduplicated (ingest.Batch.FromSender). In scrapes, rules, pushes and imports, the same labels
+// are ordinary ones.
+//
 // # Origins of series
 //
 // The ingest.Writer finds a series by a hash of its raw labels, including the replica label, without parsing them. So its

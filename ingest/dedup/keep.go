@@ -71,7 +71,7 @@ func (e *Elections) Keep(next http.Handler) http.Handler {
 		if len(p.left) > 0 && body.whole {
 			e.kept.add(&kept{
 				came: e.opts.Clock.Now().UnixMilli(), user: nameOf(scope.UserOf(r.Context())), left: p.left, body: bytes.Clone(body.read),
-				header: http.Header{"Content-Type": r.Header["Content-Type"], "Content-Encoding": r.Header["Content-Encoding"]},
+				query: r.URL.RawQuery, header: http.Header{"Content-Type": r.Header["Content-Type"], "Content-Encoding": r.Header["Content-Encoding"]},
 			}, e.settings.Load().KeepBytes, e.metrics)
 		}
 		if *buf = body.read; cap(*buf) <= maxPooled {
@@ -98,6 +98,7 @@ func (c *copied) Read(p []byte) (int, error) {
 type kept struct {
 	came   int64  // arrival, in milliseconds
 	user   string // see nameOf
+	query  string
 	header http.Header
 	body   []byte
 	left   []leftOut // used only by review once the request is buffered
@@ -111,7 +112,7 @@ func nameOf(u *scope.User) string {
 	return cmp.Or(u.Owner(), u.Name)
 }
 
-func (k *kept) size() int64 { return int64(len(k.body)) + keptOverhead }
+func (k *kept) size() int64 { return int64(len(k.query)+len(k.body)) + keptOverhead }
 
 // keeper has the buffered requests.
 type keeper struct {
@@ -280,7 +281,7 @@ func (e *Elections) serveAgain(ctx context.Context, k *kept, due []leftOut) bool
 	if err != nil {
 		panic(err) // The request was valid before.
 	}
-	r.Header = k.header
+	r.URL.RawQuery, r.Header = k.query, k.header
 	w := &discardedResponse{header: http.Header{}}
 	e.again.ServeHTTP(w, r)
 	if w.status >= http.StatusInternalServerError { // After any other status everything that will ever be accepted is stored.

@@ -105,6 +105,12 @@ func formatOf(contentType string) (format, error) {
 }
 
 func (h *Handler) store(q *intake.Request, r *http.Request, f format) (response, error) {
+	limits := h.in.Limits().Options()
+	extra, err := ingest.ExtraLabelsOf(r.URL, limits.LabelsPerSeries)
+	if err != nil {
+		return response{}, err
+	}
+
 	// This is the Collector's name for the framed format of Snappy, which Body recognizes by its first bytes.
 	if strings.EqualFold(r.Header.Get("Content-Encoding"), "x-snappy-framed") {
 		r.Header.Set("Content-Encoding", string(intake.Snappy))
@@ -124,7 +130,6 @@ func (h *Handler) store(q *intake.Request, r *http.Request, f format) (response,
 			h.decoders.Put(d)
 		}
 	}()
-	limits := h.in.Limits().Options()
 	if d.mostLabels = limits.LabelsPerSeries; d.mostLabels < 0 {
 		d.mostLabels = maxAttributes
 	}
@@ -135,16 +140,17 @@ func (h *Handler) store(q *intake.Request, r *http.Request, f format) (response,
 		}
 	}
 	t := h.translation.Load()
-	d.writer = 0
+	d.writer = extra.Key().Hi
 	d.userScope = userscope.Of(r.Context())
 	if d.userScope != nil {
-		d.writer = t.hash.Sum([]byte(d.userScope.Key())).Hi | 1
+		d.writer ^= t.hash.Sum([]byte(d.userScope.Key())).Hi | 1
 	}
 	if err := d.decode(t, body); err != nil {
 		d.seen.Unmark(d.marks)
 		return response{}, err
 	}
-	res, err := h.next.Append(r.Context(), &d.batch)
+	d.batch.FromSender = true
+	res, err := extra.Append(r.Context(), h.next, &d.batch)
 	if err != nil {
 		d.seen.Unmark(d.marks)
 		return response{}, err

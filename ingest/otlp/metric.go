@@ -115,7 +115,7 @@ func (d *decoder) data(m *metric, at place) (points int, t temporality, err erro
 // needsMetadata reports whether the metadata with that hash must be added, and marks it as seen. The metadata of a scoped
 // writer is not stored, so it must not keep the same metadata of other writers from being added.
 func (d *decoder) needsMetadata(key ingest.Key) bool {
-	if d.writer != 0 {
+	if d.userScope != nil {
 		return false
 	}
 	slot, fresh := d.seen.Mark(key.Hi, d.period)

@@ -36,6 +36,9 @@ func New(next ingest.Appender, in *intake.Intake) *Handler {
 // ClusterHeader has the ID of the sending cluster in requests from Barograph.
 const ClusterHeader = "X-Barograph-Cluster-Id"
 
+// ImportHeader marks the requests of imports and backfills, which never come from an HA pair.
+const ImportHeader = "X-Barograph-Import"
+
 // The content type's name for the message of each version.
 const (
 	mediaType = "application/x-protobuf"
@@ -112,6 +115,11 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func (h *Handler) store(q *intake.Request, r *http.Request, v version) (ingest.Result, error) {
+	limits := h.in.Limits().Options()
+	extra, err := ingest.ExtraLabelsOf(r.URL, limits.LabelsPerSeries)
+	if err != nil {
+		return ingest.Result{}, err
+	}
 	enc, err := q.Encoding(intake.Snappy, intake.Zstd)
 	if err != nil {
 		return ingest.Result{}, err
@@ -127,7 +135,6 @@ func (h *Handler) store(q *intake.Request, r *http.Request, v version) (ingest.R
 			h.decoders.Put(d)
 		}
 	}()
-	limits := h.in.Limits().Options()
 	d.buckets, d.take, d.most = limits.HistogramBuckets, q.Take, limits.DecodedBytes
 	d.scoped = scope.Of(r.Context()) != nil
 	d.expect(min(int(h.lastRuns.Load()), len(body)/minRunBytes, maxPooled/2))
@@ -136,7 +143,8 @@ func (h *Handler) store(q *intake.Request, r *http.Request, v version) (ingest.R
 		return ingest.Result{}, err
 	}
 	h.lastRuns.Store(int64(len(d.batch.Runs)))
-	res, err := h.next.Append(r.Context(), &d.batch)
+	d.batch.FromSender = r.Header.Get(ImportHeader) == ""
+	res, err := extra.Append(r.Context(), h.next, &d.batch)
 	if err != nil {
 		d.seen.Unmark(d.marks)
 	}

@@ -103,7 +103,7 @@ func writeBody(t *testing.T, v version, body []byte, setup uint8, source func(*d
 	}
 	w, err := ingest.NewWriter(local, opts)
 	require.NoError(t, err)
-	d.batch.Source = source(d)
+	d.batch.Source, d.batch.FromSender = source(d), true
 	o.result, o.err = w.Append(t.Context(), &d.batch)
 	for _, run := range d.batch.Runs {
 		o.refused = append(o.refused, run.Refused)

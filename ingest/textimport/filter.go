@@ -28,11 +28,11 @@ type Filter struct {
 
 // NewFilter reads the first piece of a text in UTF-8. The content type and the extra labels are those of the request.
 func NewFilter(text io.Reader, contentType string, extraLabels []string, span series.Span) (*Filter, error) {
-	f := &Filter{text: bufio.NewReaderSize(text, pieceBytes), span: span, state: importer{hash: ingest.NewHasher()}}
-	if err := f.state.extraLabels(extraLabels); err != nil {
+	extra, err := ingest.ParseExtraLabels(extraLabels, 0)
+	if err != nil {
 		return nil, err
 	}
-	var err error
+	f := &Filter{text: bufio.NewReaderSize(text, pieceBytes), span: span, state: importer{hash: ingest.NewHasher(), extra: extra}}
 	if f.state.openMetrics, f.state.unsaid, err = isOpenMetrics(contentType); err != nil {
 		return nil, err
 	}

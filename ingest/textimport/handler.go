@@ -6,7 +6,6 @@ import (
 	"mime"
 	"net/http"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
@@ -15,7 +14,6 @@ import (
 	"github.com/barograph-db/barograph/ingest/relabeling"
 	"github.com/barograph-db/barograph/storage/envelope"
 	"github.com/barograph-db/barograph/storage/expiry"
-	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/textfile"
 )
 
@@ -117,17 +115,14 @@ func (h *Handler) run(q *intake.Request, w http.ResponseWriter, r *http.Request,
 	if im.openMetrics, im.unsaid, err = isOpenMetrics(r.Header.Get("Content-Type")); err != nil {
 		return err
 	}
-	limits, extra := h.in.Limits().Options(), r.URL.Query()["extra_label"]
-	if limits.LabelsPerSeries > 0 && len(extra) > limits.LabelsPerSeries {
-		return ingest.Errorf(ingest.TooManyLabels, "%d extra_label parameters, the limit is %d", len(extra), limits.LabelsPerSeries)
-	}
+	limits := h.in.Limits().Options()
 	im.long.limit, im.placeholders = limits.RequestBytes, r.URL.Query().Get(PlaceholdersParam) == "true"
 	if text := r.URL.Query().Get(TimestampParam); text != "" {
 		if im.now, err = strconv.ParseInt(text, 10, 64); err != nil {
 			return ingest.Errorf(ingest.BadParameter, "%s=%.30q is not a time in Unix milliseconds", TimestampParam, text)
 		}
 	}
-	if err := im.extraLabels(extra); err != nil {
+	if im.extra, err = ingest.ExtraLabelsOf(r.URL, limits.LabelsPerSeries); err != nil {
 		return err
 	}
 	enc, err := q.Encoding(intake.Identity, intake.Gzip, intake.Zstd, intake.Snappy)
@@ -197,24 +192,4 @@ func isOpenMetrics(contentType string) (yes, unsaid bool, err error) {
 		}
 	}
 	return false, false, ingest.Errorf(ingest.BadContentType, "got %q, want text/plain or application/openmetrics-text with version=1.0.0", ingest.Clip(contentType))
-}
-
-// extraLabels parses name=value parameters.
-func (im *importer) extraLabels(params []string) error {
-	var all []byte
-	for _, p := range params {
-		name, value, ok := strings.Cut(p, "=")
-		if !ok || name == "" {
-			return ingest.Errorf(ingest.BadParameter, "extra_label=%q is not of the form name=value", ingest.Clip(p))
-		}
-		for _, e := range im.extra {
-			if string(e.Name) == name {
-				return ingest.Errorf(ingest.BadParameter, "extra_label %q is given twice", ingest.Clip(name))
-			}
-		}
-		im.extra = append(im.extra, series.Pair{Name: []byte(name), Value: []byte(value)})
-		all = series.AppendPair(all, name, value)
-	}
-	im.extraKey = im.hash.Sum(all)
-	return nil
 }

@@ -40,8 +40,7 @@ type importer struct {
 	unsaid       bool // openMetrics must be detected from the text
 	placeholders bool // see PlaceholdersParam
 	now          int64
-	extra        []series.Pair
-	extraKey     ingest.Key
+	extra        ingest.ExtraLabels
 	long         longLabels
 	retention    retention
 
@@ -297,7 +296,7 @@ func (im *importer) key(text []byte) ingest.Key {
 	if normalised(im.kind) != "" {
 		kind.Hi, kind.Lo = uint64(im.kind[0]), uint64(im.kind[0])
 	}
-	return im.hash.Mix(im.hash.Mix(im.hash.Start(), im.hash.Sum(text), im.extraKey), kind, im.extraKey)
+	return im.hash.Mix(im.hash.Mix(im.hash.Start(), im.hash.Sum(text), im.extra.Key()), kind, im.extra.Key())
 }
 
 // exemplar adds the exemplar of a sample, or records why it is rejected.
@@ -409,21 +408,7 @@ func (im *importer) appendPairs(dst []series.Pair, src *sourceLine) ([]series.Pa
 		return dst, ingest.Errorf(ingest.BadLine, "line %d: %s", src.line, err)
 	}
 	normalise(dst[start:], src.kind)
-	for _, e := range im.extra {
-		dst = append(drop(dst, start, e.Name), e)
-	}
-	return dst, nil
-}
-
-// drop removes the label from dst[start:].
-func drop(dst []series.Pair, start int, name []byte) []series.Pair {
-	kept := dst[:start]
-	for _, p := range dst[start:] {
-		if !bytes.Equal(p.Name, name) {
-			kept = append(kept, p)
-		}
-	}
-	return kept
+	return im.extra.Set(dst, start), nil
 }
 
 // normalised returns the label with numeric values of a metric type.

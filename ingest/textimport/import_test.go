@@ -94,11 +94,7 @@ func printExemplar(l series.Labels, t int64, v float64) string {
 var buffers = sync.Pool{New: func() any { b := make([]byte, pieceBytes); return &b }}
 
 func newImporter(r *recorder, openMetrics bool) *importer {
-	im := &importer{next: r, buf: *buffers.Get().(*[]byte), hash: ingest.NewHasher(), openMetrics: openMetrics, now: 42}
-	if err := im.extraLabels(nil); err != nil {
-		panic(err)
-	}
-	return im
+	return &importer{next: r, buf: *buffers.Get().(*[]byte), hash: ingest.NewHasher(), openMetrics: openMetrics, now: 42}
 }
 
 // reference reads body with Prometheus' own parser.
@@ -265,12 +261,14 @@ func (o *odd) Read(p []byte) (int, error) { return o.r.Read(p[:min(len(p), 777)]
 func TestExtraLabels(t *testing.T) {
 	r := &recorder{}
 	im := newImporter(r, false)
-	im.extra = nil
-	require.NoError(t, im.extraLabels([]string{"job=x=y", "a=over"}))
+	var err error
+	im.extra, err = ingest.ParseExtraLabels([]string{"job=x=y", "a=over"}, 0)
+	require.NoError(t, err)
 	require.NoError(t, im.run(t.Context(), strings.NewReader("m{a=\"b\"} 1")))
 	require.Equal(t, []string{printSample(series.FromStrings("__name__", "m", "a", "over", "job", "x=y"), 42, 1)}, r.lines)
 	for _, bad := range [][]string{{"x"}, {"=x"}, {"a=1", "a=2"}} {
-		require.ErrorContains(t, newImporter(r, false).extraLabels(bad), "err-barograph-bad-parameter")
+		_, err := ingest.ParseExtraLabels(bad, 0)
+		require.ErrorContains(t, err, "err-barograph-bad-parameter")
 	}
 }
 

@@ -24,7 +24,7 @@ func (a *API) deleteSeries(r request) (response, error) {
 		return response{}, fail(notFound, errNotHere)
 	}
 	// If start or end were overlooked, all samples would be deleted.
-	if err := r.requireOnly("match[]", "start", "end"); err != nil {
+	if err := r.requireOnly("match[]", "start", "end", scope.ExtraLabel, scope.ExtraFilters, scope.ExtraFilter); err != nil {
 		return response{}, err
 	}
 	if len(r.form["match[]"]) == 0 {

@@ -106,6 +106,9 @@ func (a *API) admit(r *http.Request, flags flag) error {
 func (a *API) envelope(e endpoint) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		req, err := newRequest(r)
+		if err == nil {
+			req.Request, err = a.narrow(r, req.form)
+		}
 		if err != nil {
 			a.respondError(w, r, err)
 			return

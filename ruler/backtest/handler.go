@@ -119,6 +119,9 @@ func (h *Handler) serve(out *stream, req *http.Request) (outcome string, err err
 	if err := form.Parse(req); err != nil {
 		return "", badData("parse the parameters: %w", err)
 	}
+	if err := scope.RefuseExtra(req.Form); err != nil {
+		return "", badData("%w", err)
+	}
 	p, err := newPlan(req.Context(), h.opts.Ruler, req.Form, h.opts.Clock.Now())
 	if err != nil {
 		return "", err

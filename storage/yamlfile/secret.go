@@ -24,7 +24,7 @@ func SecretKey(key string) bool {
 	if strings.HasSuffix(key, "_file") || strings.HasSuffix(key, "_files") || strings.HasSuffix(key, "_url") {
 		return false
 	}
-	if key == "key" || strings.HasSuffix(key, "_key") {
+	if key == "key" || key == "pass" || strings.HasSuffix(key, "_key") {
 		return true
 	}
 	for _, w := range secretWords {

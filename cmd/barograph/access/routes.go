@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/barograph-db/barograph/cmd/barograph/page"
+	"github.com/barograph-db/barograph/storage/scope"
 )
 
 // Port is one of a node's HTTP servers.
@@ -58,6 +59,8 @@ type Route struct {
 
 	format        format
 	isRemoteWrite bool
+	// extra are those of scope.ExtraParameters that the handler applies.
+	extra []string
 }
 
 // healthChecks are the routes for probes and load balancers.
@@ -69,7 +72,9 @@ func (r *Route) servesAnyClient() bool {
 	return slices.Contains(healthChecks, r.Pattern) || r.Pattern == Fallback || strings.HasPrefix(r.Pattern, http.MethodOptions+" ")
 }
 
-type flags uint8
+func (r *Route) reloads() bool { return strings.HasSuffix(r.Pattern, " /-/reload") }
+
+type flags uint16
 
 const (
 	scoped flags = 1 << iota
@@ -77,7 +82,9 @@ const (
 	inJSON // Errors have the JSON envelope of the API.
 	inOTLP
 	remoteWrite
-	options // The path also answers OPTIONS, with an empty response and for everybody.
+	narrows    // The handler applies extra_label and extra_filters[], or has no data.
+	setsLabels // The handler applies extra_label.
+	options    // The path also answers OPTIONS, with an empty response and for everybody.
 
 	api = inJSON | options
 )
@@ -106,28 +113,28 @@ var table = []row{
 	{MainPort, "GET", "/api/v1/status/user", Public, Reads, scoped | inJSON, noBody},
 	{MainPort, "GET", page.Files, Public, Reads, scoped, noBody},
 	{PushPort, "GET", "/{$}", Public, Reads, scoped, noBody},
-	{MainPort, "GET", "/api/v1/openapi.yaml", allRoles, Reads, scoped, noBody},
-	{MainPort, "GET", "/api/v1/status/buildinfo", allRoles, Reads, scoped | api, noBody},
+	{MainPort, "GET", "/api/v1/openapi.yaml", allRoles, Reads, scoped | narrows, noBody},
+	{MainPort, "GET", "/api/v1/status/buildinfo", allRoles, Reads, scoped | narrows | api, noBody},
 
-	{MainPort, "GET POST", "/api/v1/query", Read, Reads, scoped | api, queryForm},
-	{MainPort, "GET POST", "/api/v1/query_range", Read, Reads, scoped | api, queryForm},
-	{MainPort, "GET POST", "/api/v1/query_exemplars", Read, Reads, scoped | api, queryForm},
-	{MainPort, "GET POST", "/api/v1/format_query", Read, Reads, scoped | api, queryForm},
-	{MainPort, "GET POST", "/api/v1/parse_query", Read, Reads, scoped | api, queryForm},
-	{MainPort, "GET POST", "/api/v1/series", Read, Reads, scoped | api, queryForm},
-	{MainPort, "GET POST", "/api/v1/labels", Read, Reads, scoped | api, queryForm},
-	{MainPort, "GET", "/api/v1/label/{name}/values", Read, Reads, scoped | api, noBody},
-	{MainPort, "GET", "/api/v1/metadata", Read, Reads, scoped | api, noBody},
-	{MainPort, "POST", "/api/v1/read", Read, Reads, scoped | options, readBody},
-	{MainPort, "GET", "/api/v1/export/chunks", Read, Reads, scoped, noBody},
-	{MainPort, "GET", "/federate", Read, Reads, scoped, noBody},
+	{MainPort, "GET POST", "/api/v1/query", Read, Reads, scoped | narrows | api, queryForm},
+	{MainPort, "GET POST", "/api/v1/query_range", Read, Reads, scoped | narrows | api, queryForm},
+	{MainPort, "GET POST", "/api/v1/query_exemplars", Read, Reads, scoped | narrows | api, queryForm},
+	{MainPort, "GET POST", "/api/v1/format_query", Read, Reads, scoped | narrows | api, queryForm},
+	{MainPort, "GET POST", "/api/v1/parse_query", Read, Reads, scoped | narrows | api, queryForm},
+	{MainPort, "GET POST", "/api/v1/series", Read, Reads, scoped | narrows | api, queryForm},
+	{MainPort, "GET POST", "/api/v1/labels", Read, Reads, scoped | narrows | api, queryForm},
+	{MainPort, "GET", "/api/v1/label/{name}/values", Read, Reads, scoped | narrows | api, noBody},
+	{MainPort, "GET", "/api/v1/metadata", Read, Reads, scoped | narrows | api, noBody},
+	{MainPort, "POST", "/api/v1/read", Read, Reads, scoped | narrows | options, readBody},
+	{MainPort, "GET", "/api/v1/export/chunks", Read, Reads, scoped | narrows, noBody},
+	{MainPort, "GET", "/federate", Read, Reads, scoped | narrows, noBody},
 	{MainPort, "GET", "/api/v1/rules", Read, Reads, scoped | api, noBody},
 	{MainPort, "POST", "/api/v1/rules/backtest", Read, Reads, scoped | inJSON, queryForm},
 	{MainPort, "GET", "/api/v1/alerts", Read, Reads, scoped | api, noBody},
-	{MainPort, "GET", "/api/v1/features", Read, Reads, scoped | api, noBody},
-	{MainPort, "GET", "/api/v1/status/tsdb", Read, Reads, scoped | api, noBody},
-	{MainPort, "GET POST", "/api/v1/status/usage", Read, Reads, scoped | api, queryForm},
-	{MainPort, "GET POST", "/api/v1/status/empty", Read, Reads, scoped | api, queryForm},
+	{MainPort, "GET", "/api/v1/features", Read, Reads, scoped | narrows | api, noBody},
+	{MainPort, "GET", "/api/v1/status/tsdb", Read, Reads, scoped | narrows | api, noBody},
+	{MainPort, "GET POST", "/api/v1/status/usage", Read, Reads, scoped | narrows | api, queryForm},
+	{MainPort, "GET POST", "/api/v1/status/empty", Read, Reads, scoped | narrows | api, queryForm},
 	{MainPort, "GET", "/api/v1/status/active_queries", Read, Reads, scoped | api, noBody},
 	{MainPort, "GET", "/api/v1/status/expensive_queries", Read, Reads, scoped | api, noBody},
 	{MainPort, "GET", "/api/v1/status/overview", Read, Reads, scoped | inJSON, noBody},
@@ -161,12 +168,12 @@ var table = []row{
 	{MainPort, "GET", "/api/v1/cluster/regroup", Read, Reads, inJSON, noBody},
 	{PushPort, "GET", "/api/v1/status", Read, Reads, inJSON, noBody},
 
-	{MainPort, "POST", "/api/v1/write", Write, Stores, scoped | remoteWrite, writeBody},
-	{MainPort, "POST", "/api/v1/push", Write, Stores, scoped | remoteWrite, writeBody},
-	{MainPort, "POST", "/api/v1/receive", Write, Stores, scoped | remoteWrite, writeBody},
-	{MainPort, "POST", "/api/v1/otlp/v1/metrics", Write, Stores, scoped | inOTLP, writeBody},
-	{MainPort, "POST", "/otlp/v1/metrics", Write, Stores, scoped | inOTLP, writeBody},
-	{MainPort, "POST", "/api/v1/import/prometheus", Write, Stores, scoped, writeBody},
+	{MainPort, "POST", "/api/v1/write", Write, Stores, scoped | setsLabels | remoteWrite, writeBody},
+	{MainPort, "POST", "/api/v1/push", Write, Stores, scoped | setsLabels | remoteWrite, writeBody},
+	{MainPort, "POST", "/api/v1/receive", Write, Stores, scoped | setsLabels | remoteWrite, writeBody},
+	{MainPort, "POST", "/api/v1/otlp/v1/metrics", Write, Stores, scoped | setsLabels | inOTLP, writeBody},
+	{MainPort, "POST", "/otlp/v1/metrics", Write, Stores, scoped | setsLabels | inOTLP, writeBody},
+	{MainPort, "POST", "/api/v1/import/prometheus", Write, Stores, scoped | setsLabels, writeBody},
 	{MainPort, "GET", "/api/v1/import/chunks", Write, Reads, scoped, noBody},
 	{MainPort, "POST", "/api/v1/import/chunks", Write, Stores, scoped | audited, writeBody},
 	{MainPort, "POST", "/api/v1/import/catalog", Write, Stores, scoped | audited, writeBody},
@@ -197,7 +204,7 @@ var table = []row{
 	{MainPort, "POST", "/api/v1/region/follow", Copy, Reads, 0, followBody},
 	{MainPort, "POST", "/api/v1/region/site", Copy, Reads, 0, siteBody},
 
-	{MainPort, "POST PUT", "/api/v1/admin/tsdb/delete_series", Admin, Stores, scoped | audited | api, queryForm},
+	{MainPort, "POST PUT", "/api/v1/admin/tsdb/delete_series", Admin, Stores, scoped | narrows | audited | api, queryForm},
 	{MainPort, "POST PUT", "/api/v1/admin/tsdb/clean_tombstones", Admin, Changes, audited | api, noBody},
 	{MainPort, "POST PUT", "/api/v1/admin/tsdb/snapshot", Admin, Changes, audited | api, commandForm},
 	{MainPort, "POST", "/api/v1/admin/storage/flush", Admin, Changes, audited | api, noBody},
@@ -253,6 +260,11 @@ var routes = sync.OnceValue(func() (all []Route) {
 func (r row) routes(port Port) (all []Route) {
 	route := Route{Port: port, Roles: r.roles, Effect: r.effect, Scoped: r.flags&scoped != 0, Audited: r.flags&audited != 0}
 	route.isRemoteWrite = r.flags&remoteWrite != 0
+	if r.flags&narrows != 0 {
+		route.extra = scope.ExtraParameters
+	} else if r.flags&setsLabels != 0 {
+		route.extra = []string{scope.ExtraLabel}
+	}
 	if r.flags&inJSON != 0 {
 		route.format = jsonEnvelope
 	} else if r.flags&inOTLP != 0 {

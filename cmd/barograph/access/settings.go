@@ -85,6 +85,9 @@ type Rights struct {
 	Limits  Limits   `yaml:"limits,omitempty"`
 	// Port is pushPort to confine the anonymous user to that port.
 	Port *string `yaml:"port,omitempty"`
+
+	// portComesLate is set if a file could be cut off before Port, and still be valid.
+	portComesLate bool
 }
 
 const pushPort = "push"
@@ -153,10 +156,11 @@ func Complete(s *Settings, n *yaml.Node) *Settings {
 	if a := s.Anonymous; a != nil {
 		keepBlanks(&given.Anonymous, &a.Scope, &a.Tenants)
 		s.checkLimits(Anonymous, &given.Anonymous)
-		var keys struct{ Port yaml.Node }
+		var keys struct{ Port, Roles yaml.Node }
 		if _ = given.Anonymous.Decode(&keys); !keys.Port.IsZero() && a.Port == nil {
 			a.Port = new(string)
 		}
+		a.portComesLate = given.Anonymous.Style&yaml.FlowStyle == 0 && !keys.Roles.IsZero() && keys.Port.Line > keys.Roles.Line
 	}
 	return s
 }

@@ -233,6 +233,8 @@ func (u *Users) newAccount(name string, r *Rights, reserved []string) (*account,
 	switch l := r.Limits; {
 	case r.Port != nil && *r.Port != pushPort:
 		return nil, fmt.Errorf("port must be %s, or be left out to allow all ports", pushPort)
+	case r.portComesLate:
+		return nil, errors.New("write port above roles, or the entry in braces, so that a file that is cut off can't open the other ports")
 	case scoped && roles&Copy != 0:
 		return nil, errors.New("the role copy reads all series, so it can't be combined with a scope or tenants")
 	case min(l.ActiveSeries, l.SamplesPerSecond, l.ConcurrentQueries) < 0:

@@ -52,13 +52,15 @@ const (
 		"To open the node to everybody who can reach it instead, start it with --web.open-access, or set barograph.access.enabled to false."
 	// UsersMissing explains why a node with the audience Nobody refuses a request.
 	UsersMissing = "This node or its cluster has had users, but its configuration has no barograph.access, so it serves only health checks. " +
-		"Restore the section, or " + OpenOnPurpose + "."
+		"Add that section and reload the node, or " + OpenOnPurpose + "."
 )
 
 // serveWithoutUsers passes on the requests of the node's audience.
 func (g *Guard) serveWithoutUsers(w http.ResponseWriter, r *http.Request, route *Route, next http.Handler) {
 	switch {
 	case g.isInAudience(r):
+		next.ServeHTTP(w, r)
+	case route.reloads() && isLocal(r) && g.isOwnName(hostOf(r)): // The file may have the users by now.
 		next.ServeHTTP(w, r)
 	case g.opts.Audience() == Nobody:
 		g.refuse(w, r, route.format, refuse(usersMissing, UsersMissing))

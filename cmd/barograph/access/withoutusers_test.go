@@ -85,10 +85,10 @@ func TestAudiences(t *testing.T) {
 
 	audience = Nobody
 	require.True(t, g.LacksUsers())
-	for _, peer := range []string{local, remote} {
-		require.Subset(t, healthChecks, served(t, g, from(peer, "localhost")))
-		require.False(t, g.MayReadStatus(from(peer, "localhost")))
-	}
+	require.Subset(t, healthChecks, served(t, g, from(remote, "localhost")))
+	require.Subset(t, append([]string{"POST /-/reload", "PUT /-/reload"}, healthChecks...), served(t, g, from(local, "localhost")))
+	require.Contains(t, served(t, g, from(local, "localhost")), "POST /-/reload")
+	require.False(t, g.MayReadStatus(from(local, "localhost")))
 }
 
 func TestVisitors(t *testing.T) {

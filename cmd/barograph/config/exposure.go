@@ -7,12 +7,6 @@ import (
 	"strings"
 )
 
-// These variables stand for flags that 0.8.0 lacks, so that one set-up starts both releases.
-const (
-	OpenAccessVariable     = "BAROGRAPH_OPEN_ACCESS"
-	TrustedNetworkVariable = "BAROGRAPH_TRUSTED_NETWORK"
-)
-
 // SecureCluster is the advice for a cluster that is Exposed.
 const SecureCluster = "Run `barograph key new --file=cluster.key` once, copy that file to all nodes, and start them with --cluster.key-file. " +
 	"To upgrade a running cluster one node at a time, or if a firewall protects these ports, set " + TrustedNetworkVariable + "=true instead"
@@ -37,6 +31,9 @@ func (c *ClusterFlags) validateTrust() error {
 		return errors.New("--cluster.key-file, --cluster.tls-... and --cluster.gossip-key-file require --cluster.name")
 	case c.KeyFile != "" && files > 1:
 		return errors.New("--cluster.key-file takes the place of --cluster.tls-... and --cluster.gossip-key-file, so it cannot be combined with them")
+	case c.KeyFile != "" && c.TrustedNetwork:
+		return errors.New("with --cluster.key-file, remove --cluster.trusted-network and " + TrustedNetworkVariable +
+			", which would open the cluster if the key were ever left out")
 	case (c.TLSCertFile == "") != (c.TLSKeyFile == "") || (c.TLSCertFile == "") != (c.TLSCAFile == ""):
 		return errors.New("set --cluster.tls-cert-file, --cluster.tls-key-file and --cluster.tls-ca-file together, or none of them")
 	case c.TLSServerName != "" && c.TLSCertFile == "":

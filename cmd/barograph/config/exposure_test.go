@@ -1,6 +1,7 @@
 package config
 
 import (
+	"os"
 	"strings"
 	"testing"
 
@@ -13,6 +14,7 @@ func parseFlags(t *testing.T, args string) *Flags {
 	flags.Register(app.Command("serve", ""))
 	_, err := app.Parse(strings.Fields("serve " + args))
 	require.NoError(t, err)
+	require.NoError(t, flags.ReadEnvironment(os.Getenv))
 	require.NoError(t, flags.EnsureDefaults())
 	return flags
 }
@@ -23,15 +25,16 @@ func TestClusterNeedsASecret(t *testing.T) {
 		certificates = "--cluster.tls-cert-file=c --cluster.tls-key-file=k --cluster.tls-ca-file=ca"
 	)
 	for args, want := range map[string]string{
-		"":                                      needsKey,
-		"--web.listen-address=127.0.0.1:11013":  needsKey,
-		"--cluster.rpc-address=127.0.0.1:11014": needsKey,
-		"--cluster.gossip-address=[::1]:11015":  needsKey,
-		"--cluster.advertise-host=127.0.0.1":    needsKey,
-		"--cluster.key-file=":                   needsKey,
-		"--cluster.gossip-key-file=g":           needsKey,
-		certificates:                            needsKey,
-		"--cluster.key-file=k " + certificates:  "cannot be combined",
+		"":                                               needsKey,
+		"--web.listen-address=127.0.0.1:11013":           needsKey,
+		"--cluster.rpc-address=127.0.0.1:11014":          needsKey,
+		"--cluster.gossip-address=[::1]:11015":           needsKey,
+		"--cluster.advertise-host=127.0.0.1":             needsKey,
+		"--cluster.key-file=":                            needsKey,
+		"--cluster.gossip-key-file=g":                    needsKey,
+		certificates:                                     needsKey,
+		"--cluster.key-file=k " + certificates:           "cannot be combined",
+		"--cluster.key-file=k --cluster.trusted-network": "remove --cluster.trusted-network",
 
 		"--cluster.key-file=k":                                                   "",
 		"--cluster.trusted-network":                                              "",
@@ -56,4 +59,8 @@ func TestVariablesAllowARollback(t *testing.T) {
 	require.Empty(t, RollbackSteps(flags, &File{}))
 
 	require.Len(t, RollbackSteps(parseFlags(t, "--cluster.trusted-network --web.open-access"), &File{}), 2)
+	require.False(t, parseFlags(t, "--no-web.open-access").Web.OpenAccess)
+
+	t.Setenv(OpenAccessVariable, "yes")
+	require.ErrorContains(t, new(Flags).ReadEnvironment(os.Getenv), OpenAccessVariable+`="yes"`)
 }

@@ -205,8 +205,8 @@ func (c *Flags) Register(cmd *kingpin.CmdClause) {
 		Default(":11013").StringsVar(&c.Web.ListenAddresses)
 	cmd.Flag("web.config.file", "File that configures TLS and basic authentication, in the exporter-toolkit format.").
 		PlaceHolder("FILE").IsSetByUser(&c.given.webConfigFile).StringVar(&c.Web.ConfigFile)
-	cmd.Flag("web.open-access", "Let everybody who can reach the node read, write and change everything, unless it or its cluster has users, or it has had any. Default: without users, it serves only its own machine.").
-		Envar(OpenAccessVariable).IsSetByUser(&c.given.openAccess).BoolVar(&c.Web.OpenAccess)
+	cmd.Flag("web.open-access", "Let everybody who can reach the node read, write and change everything, unless it or its cluster has users, or it has had any. Default: $"+OpenAccessVariable+", or else a node without users serves only its own machine.").
+		IsSetByUser(&c.given.openAccess).BoolVar(&c.Web.OpenAccess)
 	cmd.Flag("web.max-connections", "Maximum number of simultaneous connections. Default: barograph.web.max_connections.").
 		PlaceHolder("N").IntVar(&c.Web.MaxConnections)
 	cmd.Flag("web.enable-lifecycle", "Enable reload and shutdown over HTTP (POST /-/reload and POST /-/quit).").
@@ -254,8 +254,8 @@ func (c *Flags) Register(cmd *kingpin.CmdClause) {
 		PlaceHolder("N").IntVar(&c.Cluster.BootstrapExpect)
 	cmd.Flag("cluster.key-file", "File with the cluster key, which authenticates and encrypts all traffic between nodes. barograph key new makes one. During a rotation it has several, one per line: the first is used, and all are accepted.").
 		PlaceHolder("FILE").StringVar(&c.Cluster.KeyFile)
-	cmd.Flag("cluster.trusted-network", "Start without a cluster key, although anybody who can reach the RPC and gossip ports can then join the cluster.").
-		Envar(TrustedNetworkVariable).IsSetByUser(&c.given.trustedNetwork).BoolVar(&c.Cluster.TrustedNetwork)
+	cmd.Flag("cluster.trusted-network", "Start without a cluster key, although anybody who can reach the RPC and gossip ports can then join the cluster. Default: $"+TrustedNetworkVariable+".").
+		IsSetByUser(&c.given.trustedNetwork).BoolVar(&c.Cluster.TrustedNetwork)
 	cmd.Flag("cluster.tls-cert-file", "PEM certificate that the node presents to other nodes. Together with a gossip key, it takes the place of the cluster key.").
 		PlaceHolder("FILE").StringVar(&c.Cluster.TLSCertFile)
 	cmd.Flag("cluster.tls-key-file", "PEM private key for --cluster.tls-cert-file.").

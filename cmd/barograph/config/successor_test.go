@@ -149,3 +149,19 @@ func TestFileEndsInUserWithoutScope(t *testing.T) {
 		}
 	}
 }
+
+// No beginning of a valid file may have the anonymous user without its port.
+func TestPortIsNotCutOff(t *testing.T) {
+	const head = "barograph:\n  access:\n    anonymous:\n"
+	_, err := checkTwo(t, "", head+"      roles: [write]\n      port: push\n")
+	require.ErrorContains(t, err, "write port above roles")
+
+	whole := head + "      port: push\n      roles: [write]\n"
+	for size := len(head); size <= len(whole); size++ {
+		f, err := checkTwo(t, "", whole[:size])
+		require.Equal(t, size >= len(whole)-1, err == nil, "%q", whole[:size])
+		if err == nil {
+			require.NotNil(t, f.Barograph.Access.Anonymous.Port)
+		}
+	}
+}

@@ -33,6 +33,8 @@ type Options struct {
 	// DropLabels are removed from every series. Then Labels are added, replacing those of the same name.
 	DropLabels []string
 	Labels     labels.Labels
+	// RemoveExternalLabels removes those of a Source even if the server has its series with them.
+	RemoveExternalLabels bool
 	// TenantLabel is the name of a label that gets the tenant of each block.
 	TenantLabel string
 	// ExportLabels lets external labels replace those of a series, which are kept with the prefix exported_.

@@ -32,8 +32,8 @@ func (im *importer) openSource(ctx context.Context) ([]extent, error) {
 	}
 
 	fmt.Fprintf(im.Out, "Reading %s.\n", im.source)
-	if removed := im.source.RemovedLabels(); !removed.IsEmpty() {
-		fmt.Fprintf(im.Out, "Its external labels %s are removed; --keep-external-labels keeps them.\n", oneLine(removed.String()))
+	if err := im.chooseExternalLabels(ctx); err != nil {
+		return nil, err
 	}
 
 	span := im.span.Intersect(series.Span{Mint: 0, Maxt: im.began.UnixMilli()})

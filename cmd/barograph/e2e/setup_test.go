@@ -87,7 +87,7 @@ func TestProductionSetUp(t *testing.T) {
 
 	config := "global: {scrape_interval: 1s}\nscrape_configs: [{job_name: sender, static_configs: [{targets: ['localhost:9090']}]}]\n" + s.example("yaml")
 	require.NoError(t, os.WriteFile(filepath.Join(s.dir, "sender.yml"), []byte(config), 0o600))
-	s.other("http://localhost:9090/-/ready", prometheus, "--config.file=sender.yml")
+	s.other("http://localhost:9090/-/ready", prometheus, "--config.file=sender.yml", "--storage.tsdb.path=tsdb")
 	for _, stop := range []func(){func() {}, nodes[0].kill} {
 		stop()
 		fresh := fmt.Sprintf(`timestamp(up{job="sender"}) > %d`, time.Now().Unix())

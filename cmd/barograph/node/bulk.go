@@ -62,5 +62,5 @@ func (m bulkMember) AfterDeletion(ctx context.Context, number uint64, f func(las
 // textAsChunks reports whether nothing happens to received samples that imported chunks would bypass.
 func (s *stack) textAsChunks() bool {
 	f := s.file.Load()
-	return f.RemoteWrite.IsZero() && len(f.ReceiveRules()) == 0 && !s.options.HA.Enabled && s.cfg.Storage.OutOfOrderWindow == 0
+	return f.RemoteWrite.IsZero() && len(f.ReceiveRules()) == 0 && s.cfg.Storage.OutOfOrderWindow == 0
 }

@@ -57,7 +57,7 @@ func testConfig(t *testing.T, text string) Config {
 		ConfigFile: path,
 		Name:       "test",
 		Storage:    config.StorageFlags{Path: filepath.Join(dir, "data")},
-		Web:        config.WebFlags{ListenAddresses: []string{"127.0.0.1:0"}},
+		Web:        config.WebFlags{ListenAddresses: []string{"127.0.0.1:0"}, OpenAccess: true}, // Some requests have made-up hosts.
 	}
 	cfg := Config{Flags: flags, disk: simDisk{vfs.Default, new(atomic.Bool)}}
 	usedNames.record(&cfg)

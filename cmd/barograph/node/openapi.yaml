@@ -48,6 +48,8 @@ paths:
       - $ref: '#/components/parameters/pushdown'
       - $ref: '#/components/parameters/partial_response'
       - $ref: '#/components/parameters/region'
+      - $ref: '#/components/parameters/extra_label'
+      - $ref: '#/components/parameters/extra_filters'
       - $ref: '#/components/parameters/use_start_timestamps'
       responses:
         '200': {$ref: '#/components/responses/QueryResult'}
@@ -98,6 +100,8 @@ paths:
       - $ref: '#/components/parameters/pushdown'
       - $ref: '#/components/parameters/partial_response'
       - $ref: '#/components/parameters/region'
+      - $ref: '#/components/parameters/extra_label'
+      - $ref: '#/components/parameters/extra_filters'
       - $ref: '#/components/parameters/use_start_timestamps'
       responses:
         '200': {$ref: '#/components/responses/QueryResult'}
@@ -143,6 +147,8 @@ paths:
       - $ref: '#/components/parameters/end'
       - $ref: '#/components/parameters/partial_response'
       - $ref: '#/components/parameters/region'
+      - $ref: '#/components/parameters/extra_label'
+      - $ref: '#/components/parameters/extra_filters'
       responses:
         '200': {$ref: '#/components/responses/Exemplars'}
         '204': {description: No series match.}
@@ -219,6 +225,8 @@ paths:
       - $ref: '#/components/parameters/limit'
       - $ref: '#/components/parameters/partial_response'
       - $ref: '#/components/parameters/region'
+      - $ref: '#/components/parameters/extra_label'
+      - $ref: '#/components/parameters/extra_filters'
       responses:
         '200': {$ref: '#/components/responses/Series'}
         default: {$ref: '#/components/responses/Error'}
@@ -256,6 +264,8 @@ paths:
       - $ref: '#/components/parameters/limit'
       - $ref: '#/components/parameters/partial_response'
       - $ref: '#/components/parameters/region'
+      - $ref: '#/components/parameters/extra_label'
+      - $ref: '#/components/parameters/extra_filters'
       responses:
         '200': {$ref: '#/components/responses/Texts'}
         default: {$ref: '#/components/responses/Error'}
@@ -297,6 +307,8 @@ paths:
       - $ref: '#/components/parameters/limit'
       - $ref: '#/components/parameters/partial_response'
       - $ref: '#/components/parameters/region'
+      - $ref: '#/components/parameters/extra_label'
+      - $ref: '#/components/parameters/extra_filters'
       responses:
         '200': {$ref: '#/components/responses/Texts'}
         default: {$ref: '#/components/responses/Error'}
@@ -312,6 +324,8 @@ paths:
       - {name: limit_per_metric, in: query, description: Number of descriptions per metric., schema: {type: integer}}
       - $ref: '#/components/parameters/partial_response'
       - $ref: '#/components/parameters/region'
+      - $ref: '#/components/parameters/extra_label'
+      - $ref: '#/components/parameters/extra_filters'
       responses:
         '200':
           description: Descriptions by metric.
@@ -550,6 +564,8 @@ paths:
       parameters:
       - $ref: '#/components/parameters/encoding'
       - $ref: '#/components/parameters/region'
+      - $ref: '#/components/parameters/extra_label'
+      - $ref: '#/components/parameters/extra_filters'
       requestBody:
         required: true
         content:
@@ -642,6 +658,8 @@ paths:
       parameters:
       - $ref: '#/components/parameters/matches'
       - $ref: '#/components/parameters/region'
+      - $ref: '#/components/parameters/extra_label'
+      - $ref: '#/components/parameters/extra_filters'
       responses:
         '200':
           description: Samples in a format from `Accept`.
@@ -1016,6 +1034,8 @@ paths:
       - {name: day, in: query, description: 'A day in UTC, such as 2026-11-22. Series with samples on that day are counted instead of those in memory.', schema: {type: string, format: date}}
       - $ref: '#/components/parameters/partial_response'
       - $ref: '#/components/parameters/region'
+      - $ref: '#/components/parameters/extra_label'
+      - $ref: '#/components/parameters/extra_filters'
       responses:
         '200':
           description: Numbers of series. Chunks are only counted without a selector and a day.
@@ -1035,6 +1055,8 @@ paths:
       parameters:
       - $ref: '#/components/parameters/partial_response'
       - $ref: '#/components/parameters/region'
+      - $ref: '#/components/parameters/extra_label'
+      - $ref: '#/components/parameters/extra_filters'
       responses:
         '200':
           description: Parts.
@@ -1096,6 +1118,8 @@ paths:
       - $ref: '#/components/parameters/lookback_delta'
       - $ref: '#/components/parameters/partial_response'
       - $ref: '#/components/parameters/region'
+      - $ref: '#/components/parameters/extra_label'
+      - $ref: '#/components/parameters/extra_filters'
       responses:
         '200': {$ref: '#/components/responses/EmptyReasons'}
         default: {$ref: '#/components/responses/Error'}
@@ -2302,6 +2326,8 @@ components:
     explain: {name: explain, in: query, schema: {$ref: '#/components/schemas/Explain'}}
     pushdown: {name: pushdown, in: query, description: 'With `0`, other nodes only send series, and this one evaluates the query.', schema: {$ref: '#/components/schemas/Boolean'}}
     region: {name: region, in: query, description: 'Answers from several regions: `all`, or names separated by commas.', schema: {type: string}}
+    extra_label: {name: extra_label, in: query, description: 'NAME=VALUE. Selects only series with this label.', schema: {type: array, items: {type: string}}}
+    extra_filters: {name: 'extra_filters[]', in: query, description: Selects only series that match this selector., schema: {type: string}}
     partial_response:
       name: partial_response
       in: query

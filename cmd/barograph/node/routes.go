@@ -125,7 +125,7 @@ func (n *Node) newMux(port access.Port, routes []route) *mux {
 	protected := make([]route, len(routes))
 	for i, r := range routes {
 		listed, _ := access.Lookup(port, r.pattern)
-		h := n.limitBody(listed, r.handler)
+		h := listed.CheckExtra(n.limitBody(listed, r.handler))
 		if listed.Effect != access.Reads {
 			h = sites.Handler(h)
 		}

@@ -56,7 +56,7 @@ func describeWritersRefused(_ *list, n *cluster.NodeStatus, s Condition) Problem
 	return Problem{
 		Text: fmt.Sprintf("%s has no users, so it keeps refusing writes from %s.%s It answers 503, so senders retry until their buffers are full.",
 			n.Name, s.Text, others(s.Count, "Other such writers: %d.")),
-		Mend: access.AdmitClients,
+		Mend: access.AdmitClients + " With Prometheus' command line, --web.enable-remote-write-receiver and --web.enable-otlp-receiver admit just those writers.",
 	}
 }
 

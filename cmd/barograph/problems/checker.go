@@ -152,6 +152,7 @@ func (c *checker) known(now time.Time, own []cluster.HealthCondition) Known {
 	o, m := &c.opts, c.member.Load()
 	k := Known{Status: c.status(), Standalone: o.Flags.Cluster.Name == "", Admin: o.Flags.Web.EnableAdminAPI, Rules: c.failingRules, Paused: c.paused, Now: now, Started: o.Started}
 	k.RuleStateFull = c.ruleStateFull
+	k.KeysDiffer = len(c.metrics.grew("gossip_key_mismatches_total", time.Now().Add(-2*recently))) > 0
 	k.DifferingRuleFiles = c.differingRuleFiles
 	k.RemoteWrite = c.remoteWrite()
 	k.Replay = c.Replay()

@@ -38,7 +38,7 @@ var watchedMetrics = map[string]bool{
 	"http_connections_refused_total": true, "rule_group_iterations_missed_total": true, "scrape_scrapes_total": true,
 	"notifications_errors_total": true, "notifications_sent_total": true, "notifications_unaddressed_total": true,
 	"node_omitted_deltas_total": true, "push_refused_total": true, "storage_downsampling_displaced_samples_total": true,
-	"storage_unprocessed_series_total": true,
+	"storage_unprocessed_series_total": true, "gossip_key_mismatches_total": true,
 }
 
 // read gathers the metrics again.

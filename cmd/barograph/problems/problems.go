@@ -75,6 +75,8 @@ type Known struct {
 	Silent []string
 	// DialErrors has the last connection error of silent nodes, by their IDs.
 	DialErrors map[string]string
+	// KeysDiffer is set if this node has recently received gossip that it could not decrypt, or that was not encrypted.
+	KeysDiffer bool
 	// Links are those between living nodes that are broken or healing.
 	Links []links.Link
 	// Admin is true if the node serves the admin API.
@@ -297,6 +299,7 @@ func List(k Known) []Problem {
 	l.losses()
 	l.voters()
 	l.nodes()
+	l.suspectKeys()
 	l.brokenLinks()
 	l.duplicateNames()
 	l.zones()

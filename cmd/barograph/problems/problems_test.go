@@ -135,6 +135,7 @@ func TestList(t *testing.T) {
 		{"silent since it starts", func(k *Known, _, n3 *cluster.NodeStatus) {
 			k.Silent, n3.Conditions = []string{"id-3"}, []Condition{{ID: "node-starting"}}
 		}, []string{"info node-starting n3"}, "n3 is starting"},
+		{"another key", func(k *Known, _, n3 *cluster.NodeStatus) { k.KeysDiffer, n3.Health = true, "dead" }, []string{"critical node-dead n3"}, "the same file in --cluster.key-file"},
 		{"never seen", func(_ *Known, _, n3 *cluster.NodeStatus) { n3.Health = "unknown" }, []string{"critical node-dead n3"}, "has not been seen"},
 		{"removed", func(_ *Known, _, n3 *cluster.NodeStatus) { n3.Health, n3.State = "dead", "outside" }, []string{"warning too-few-nodes "}, "Add a node."},
 		{"no leader", func(k *Known, _, _ *cluster.NodeStatus) { k.Status.Leader = "" }, []string{"critical voters-no-leader "}, "The voters elect a leader within seconds"},

@@ -189,3 +189,16 @@ func describePlainHTTPRefused(_ *list, n *cluster.NodeStatus, s Condition) Probl
 		Mend: "Change the client's URL to https. Prometheus discards its backlog if you do that now, so first read docs/security.md.",
 	}
 }
+
+// suspectKeys replaces the advice on nodes that seem to be dead, if they may just have another key. Removing them, or recovering
+// without them, could split the cluster.
+func (l *list) suspectKeys() {
+	for i := range l.found {
+		if p := &l.found[i]; l.KeysDiffer && (p.ID == "node-dead" || p.ID == "voters-no-leader") {
+			p.Text += " This node receives gossip with another key than its own, so the nodes may be running, but with different keys."
+			p.Mend = "Give all nodes the same file in --cluster.key-file or --cluster.gossip-key-file, and reload them. " +
+				"Restart those that lack the flag, and start those that are down. The log names the senders of that gossip."
+			p.Command = ""
+		}
+	}
+}

@@ -58,7 +58,7 @@ func (s *Source) prepareBarograph(ctx context.Context) error {
 // probeChunks returns an error unless the source has the chunk API.
 func (s *Source) probeChunks(ctx context.Context) error {
 	nothing := probeAt(distantPast)
-	page := exportapi.Request{Selectors: []string{selector(nothing.matchers)}, Span: nothing.span, Width: api.MaxExportShards}
+	page := exportapi.Request{Selectors: []string{Selector(nothing.matchers)}, Span: nothing.span, Width: api.MaxExportShards}
 	return s.lookUp(ctx, func() (coverage.Coverage, error) {
 		covered, err := s.do(ctx, request{path: api.ExportPath, query: page.Query()}, func(h http.Header, _ io.Reader) error {
 			if h.Get(api.ChecksumHeader) == "" {
@@ -86,7 +86,9 @@ func (s *Source) chooseChunks(ctx context.Context) (err error) {
 	}
 
 	s.protocol, s.pager, s.mayFallBack = chunkAPI, exportapi.NewPager(), err == nil
-	if !s.opts.KeepExternalLabels {
+	if s.opts.KeepExternalLabels {
+		s.kept = s.configured
+	} else {
 		s.external = s.configured
 
 		// A source that refuses chunks may also refuse to list its labels, so any of these may be stored.
@@ -202,8 +204,8 @@ func (s *Source) fetchPage(ctx context.Context, page exportapi.Request, divisibl
 func (s *Source) visitPage(all []chunk.Series, visit Visitor) error {
 	for _, one := range all {
 		ls := one.Labels.Labels(new(labels.ScratchBuilder))
-		if s.opts.KeepExternalLabels {
-			ls = withExternal(ls, s.configured)
+		if !s.kept.IsEmpty() {
+			ls = withExternal(ls, s.kept)
 		}
 
 		// The chunks share the memory of the page, and the visitor accounts for their capacity.
@@ -238,7 +240,7 @@ func (s *Source) hasChunks(ctx context.Context, span series.Span) (bool, error) 
 func (s *Source) storedSelectors() (texts []string) {
 	named := namedSeries()
 	for _, matchers := range s.opts.Selectors {
-		if selector(matchers) == selector(named) {
+		if Selector(matchers) == Selector(named) {
 			return nil
 		}
 
@@ -253,7 +255,7 @@ func (s *Source) storedSelectors() (texts []string) {
 		if labels.Selector(matchers).Matches(labels.EmptyLabels()) {
 			matchers = append(matchers, named...)
 		}
-		texts = append(texts, selector(matchers))
+		texts = append(texts, Selector(matchers))
 	}
 	return texts
 }

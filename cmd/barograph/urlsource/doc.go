@@ -19,7 +19,7 @@
 //
 // # External labels
 //
-// Remote read adds a Prometheus server's external labels to each series that lacks them. They are removed again (external.go).
+// Remote read adds a Prometheus server's external labels to each series that lacks them. They are removed again, unless the caller keeps them (external.go).
 //
 // A Source is not safe for concurrent use.
 package urlsource

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"net/url"
 	"regexp"
 	"slices"
 
@@ -44,6 +45,22 @@ func (s *Source) readExternalLabels(ctx context.Context) (labels.Labels, error) 
 	external := config.Global.ExternalLabels
 	maps.DeleteFunc(external, func(_, value string) bool { return value == "" })
 	return labels.FromMap(external), nil
+}
+
+// KeepLabels leaves some of the RemovedLabels on the series. It must be called before they are read.
+func (s *Source) KeepLabels(names []string) {
+	s.kept, s.external = s.external.MatchLabels(true, names...), labels.NewBuilder(s.external).Del(names...).Labels()
+	s.selections = s.selectionsOf(s.opts.Selectors)
+}
+
+// LabelValues returns the values of a label among the stored series that satisfy the matchers, if there are any.
+func (s *Source) LabelValues(ctx context.Context, name string, matchers []*labels.Matcher) (values []string, err error) {
+	params := url.Values{}
+	if len(matchers) > 0 {
+		params.Set("match[]", Selector(matchers))
+	}
+	err = s.getData(ctx, "/api/v1/label/"+name+"/values", params, &values)
+	return values, err
 }
 
 // selectionsOf returns the selections for some selectors, from whose series the external labels are removed.

@@ -36,9 +36,10 @@ type selection struct {
 }
 
 // String returns the selector.
-func (s selection) String() string { return selector(s.matchers) }
+func (s selection) String() string { return Selector(s.matchers) }
 
-func selector(matchers []*labels.Matcher) string {
+// Selector returns matchers in the syntax of PromQL.
+func Selector(matchers []*labels.Matcher) string {
 	texts := make([]string, len(matchers))
 	for i, m := range matchers {
 		name := m.Name

@@ -70,8 +70,9 @@ type Source struct {
 	window     int64
 	covered    coverage.Coverage
 
-	// These are for Barograph. configured has its external labels, and mayFallBack is set if they are known.
-	configured                                labels.Labels
+	// These are for Barograph. configured has its external labels, of which kept are added to chunks, and mayFallBack is set if
+	// they are known.
+	configured, kept                          labels.Labels
 	pager                                     exportapi.Pager
 	downsampledBefore                         int64
 	mayFallBack, hasFallenBack, missedWindows bool

@@ -80,7 +80,7 @@ func (s *Source) export(ctx context.Context, q query, visit Visitor) (coverage.C
 	if form == nil {
 		return coverage.Coverage{}, nil
 	}
-	form.Set("match[]", selector(q.matchers))
+	form.Set("match[]", Selector(q.matchers))
 	form.Set("max_rows_per_line", strconv.Itoa(rowsPerLine))
 	form.Set("deny_partial_response", "1")
 
@@ -115,7 +115,7 @@ func (s *Source) stepHasSamples(ctx context.Context, matchers []*labels.Matcher,
 	if params == nil {
 		return false, nil
 	}
-	params.Set("match[]", selector(matchers))
+	params.Set("match[]", Selector(matchers))
 	params.Set("limit", "1")
 	var listed []map[string]string
 	if err := s.getData(ctx, "/api/v1/series", params, &listed); err != nil || len(listed) == 0 {
