@@ -12,14 +12,15 @@ import (
 
 // Two deltas collide if they have the same labels and end in the same millisecond: the series keeps only one of them. Their keys
 // need not be equal, since a key also covers what the translation removes, such as most resource attributes and the order of
-// attributes. So collisions are found by a hash of the labels. All deltas of a request are compared with each other, and those
-// of the watched series (see overlaps) also with earlier requests.
+// attributes. So collisions are found by a hash of the labels. The colliding deltas of one request are added up (fold.go), which
+// a retry repeats with the same result. Between requests that is impossible, since a retry looks the same, so collisions of the
+// watched series (see overlaps) are only reported.
 
 // storedDelta identifies a sample of a series of deltas. It is the sum of its labelHash and its timestamp, since maps are faster
 // with keys of one word.
 type storedDelta uint64
 
-// deltaRun is the run of a delta, with its labelHash if that is cached, and otherwise 0.
+// deltaRun is the run of a delta, with its labelHash. That is 0 until it is known.
 type deltaRun struct {
 	run    int
 	labels uint64
@@ -31,19 +32,19 @@ type deltaMessage struct {
 	at    place
 }
 
-// findCollisions counts the deltas of the request that collide with another one. Call it after the batch was appended. It
-// returns the number of deltas that the labelCache did not have.
-func (d *decoder) findCollisions() (cacheMisses int) {
+// foldDeltas adds up the deltas of the request that collide. Call it before the batch is appended. It returns the number of deltas
+// that the labelCache did not have.
+func (d *decoder) foldDeltas() (cacheMisses int) {
+	d.deltas = d.deltas[:0]
 	if len(d.deltaMessages) == 0 {
 		return 0
 	}
 	if d.stored == nil {
-		d.stored = map[storedDelta]struct{}{}
+		d.stored = map[storedDelta]int{}
 	}
 
 	// The cache is read in a short loop of its own, so that the CPU can wait for several entries at once.
 	cache := d.labelCache()
-	d.deltas = d.deltas[:0]
 	for i := range d.batch.Runs {
 		// Each data point has exactly one run of these parts, which stands for all its series.
 		from := &d.sources[i]
@@ -52,7 +53,11 @@ func (d *decoder) findCollisions() (cacheMisses int) {
 		}
 	}
 
-	for _, r := range d.deltas {
+	// The Writer builds the same labels again, and counts their warnings then.
+	defer d.warnings.restoreCounts(slices.Clone(d.warnings))
+
+	for i := range d.deltas {
+		r := &d.deltas[i]
 		t, ok := d.storedTime(&d.batch.Runs[r.run])
 		if !ok {
 			continue
@@ -66,14 +71,23 @@ func (d *decoder) findCollisions() (cacheMisses int) {
 			cache.put(d.scopedKey(r.run), r.labels)
 		}
 
-		// Within a request even equal deltas collide, because a retry is always another request.
-		before := len(d.stored)
-		d.stored[storedDelta(r.labels+uint64(t))] = struct{}{}
-		if len(d.stored) == before || d.overwritesEarlier(r.run, r.labels, t) {
-			d.collided(r.run)
+		sample := storedDelta(r.labels + uint64(t))
+		if earlier, collides := d.stored[sample]; collides {
+			d.fold(earlier, r.run)
+		} else {
+			d.stored[sample] = r.run
 		}
 	}
 	return cacheMisses
+}
+
+// findCollisions counts the deltas that collide with one of an earlier request. Call it after the batch was appended.
+func (d *decoder) findCollisions() {
+	for _, r := range d.deltas {
+		if t, ok := d.storedTime(&d.batch.Runs[r.run]); ok && r.labels != 0 && d.overwritesEarlier(r.run, r.labels, t) {
+			d.collided(r.run)
+		}
+	}
 }
 
 // scopedKey returns the key of a run in the labelCache. Users with different scopes give the same run different labels.
@@ -82,7 +96,7 @@ func (d *decoder) scopedKey(run int) ingest.Key {
 	return ingest.Key{Hi: key.Hi ^ d.writer, Lo: key.Lo ^ d.writer}
 }
 
-// storedTime returns the timestamp of a run's sample, unless it was rejected or deduplicated, or is a stale marker.
+// storedTime returns the timestamp of a run's sample, unless it was rejected, folded or deduplicated, or is a stale marker.
 func (d *decoder) storedTime(r *ingest.Run) (t int64, ok bool) {
 	b := &d.batch
 	var s series.Sample
@@ -93,7 +107,7 @@ func (d *decoder) storedTime(r *ingest.Run) (t int64, ok bool) {
 		s = series.Sample{T: b.Times[r.Floats.From], V: b.Values[r.Floats.From]}
 	case r.Histograms.Len() > 0:
 		h := &b.Histograms[r.Histograms.From]
-		s = series.Sample{T: h.T, H: h.H}
+		s = series.Sample{T: h.T, H: h.H, FH: h.FH}
 	default:
 		return 0, false
 	}
@@ -132,15 +146,14 @@ func (d *decoder) collisionWarning() string {
 	}
 	m := &d.metrics[d.sources[d.collidingRun].of]
 	return "warning: two deltas of " + d.describeMetric(m) + " have the same labels and end in the same millisecond, so one of them is lost; " +
-		"give each process its own service.instance.id, and keep the attributes that tell data points apart; " +
-		"for the Collector's StatsD receiver, set enable_ip_only_aggregation, or ignore_host if several hosts send"
+		"give each process its own service.instance.id, and keep the attributes that tell data points apart"
 }
 
-// labelHash returns a hash of the labels of a run, with those that the user's scope forces. It returns false if they are invalid.
+// labelHash returns a hash of the labels of a run, with the extra ones, and those that the user's scope forces. It returns false if they are invalid.
 func (d *decoder) labelHash(run int) (hash uint64, ok bool) {
 	pairs, err := d.AppendPairs(d.hashed[:0], run)
 	if err == nil {
-		pairs, err = d.userScope.Force(pairs)
+		pairs, err = d.userScope.Force(d.extra.Set(pairs, 0))
 	}
 	d.hashed = pairs
 	if err != nil {

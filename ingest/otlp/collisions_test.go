@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -75,17 +76,6 @@ func TestCollidingDeltas(t *testing.T) {
 			requests []string
 			lost     int // in the last request
 		}{
-			{name: "equal points", requests: []string{request(orders(three, three, three))}, lost: 2},
-			{name: "equal points again", requests: []string{request(orders(three, three)), request(orders(three, three))}, lost: 1},
-			{name: "two pods", requests: []string{resources(pod("a", orders(three)), pod("b", orders(seven)))}, lost: 1},
-			{name: "two libraries", requests: []string{resources(podResource("a", library("x", orders(three)), library("y", orders(three))))}, lost: 1},
-			{name: "order of attributes", requests: []string{request(orders(with("a", "1", "b", "2"), with("b", "2", "a", "1")))}, lost: 1},
-			{name: "names of attributes", requests: []string{request(orders(with("a.b", "1"), with("a_b", "1")))}, lost: 1},
-			{name: "empty attribute", requests: []string{request(orders(with("a", ""), three))}, lost: 1},
-			{name: "overridden attribute", requests: []string{request(orders(with("job", "x"), with("job", "y")))}, lost: 1},
-			{name: "names of metrics", requests: []string{request(deltasOf("sum", "a.b", three), deltasOf("sum", "a_b", three))}, lost: 1},
-			{name: "classic histograms", requests: []string{request(deltasOf("histogram", "h", buckets, buckets+`, "sum": 4`))}, lost: 1},
-			{name: "native histograms", requests: []string{request(deltasOf("exponentialHistogram", "h", `"count": 0`, `"count": 0`))}, lost: 1},
 			{name: "two values in two requests", requests: []string{request(orders(three)), request(orders(seven))}, lost: 1},
 			{name: "other buckets in two requests", lost: 1, requests: []string{
 				request(deltasOf("histogram", "h", buckets)),
@@ -94,6 +84,7 @@ func TestCollidingDeltas(t *testing.T) {
 			{name: "two pods in two requests", requests: []string{resources(pod("a", orders(three))), resources(pod("b", orders(three)))}, lost: 1},
 			{name: "two pods with several points", requests: []string{resources(pod("a", threeMinutes)), resources(pod("b", threeMinutes))}, lost: 1},
 
+			{name: "retry of a sum", requests: []string{request(orders(three, seven)), request(orders(three, seven))}},
 			{name: "retry", requests: []string{request(threeMinutes), request(threeMinutes), request(threeMinutes)}},
 			{name: "retry in another batch", requests: []string{request(orders(three)), request(gaugeOf("up"), threeMinutes)}},
 			{name: "one histogram", requests: []string{request(deltasOf("histogram", "h", buckets))}},
@@ -140,9 +131,14 @@ func TestCollisionsAmongManySeries(t *testing.T) {
 	require.Equal(t, count, int(testutil.ToFloat64(n.handler.metrics.labelCacheMisses)), "every series is new")
 
 	// Two messages in a row are one message with the resources of both.
+	n.discard = false
 	w := n.post(body+body, "Content-Type", string(protobufFormat))
 	require.Equal(t, http.StatusOK, w.Code)
-	require.Equal(t, count, int(testutil.ToFloat64(counter)))
+	require.Zero(t, testutil.ToFloat64(counter))
+
+	stored := n.deltasStored()
+	require.Len(t, stored, count)
+	require.False(t, slices.ContainsFunc(stored, func(line string) bool { return strings.Contains(line, ", ") }), "each series has one sample")
 }
 
 func TestFullLabelCacheReturnsNoWrongHash(t *testing.T) {

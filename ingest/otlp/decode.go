@@ -23,8 +23,9 @@ type decoder struct {
 	*translation
 	period uint64 // period of the request, for seen
 	marks  []uint32
-	// writer is a hash of the writer's scope, and zero without one. It keeps the warnings and start times of scopes apart.
+	// writer is a hash of the writer's scope and extra labels, and zero without them. It keeps their warnings and start times apart.
 	writer    uint64
+	extra     ingest.ExtraLabels
 	userScope *userscope.Scope // nil without one
 	body      []byte
 	// side has copies of attributes that were not adjacent in the body.
@@ -130,7 +131,7 @@ const (
 	metadataBytes  = int64(unsafe.Sizeof(frame.Metadata{}))
 	quantileBytes  = int64(unsafe.Sizeof(quantile{}))
 	layerBytes     = int64(unsafe.Sizeof(layer{}))
-	deltaBytes     = int64(unsafe.Sizeof(deltaRun{}) + unsafe.Sizeof(deltaMessage{}) + 4*unsafe.Sizeof(storedDelta(0))) // A map has spare room.
+	deltaBytes     = int64(unsafe.Sizeof(deltaRun{}) + unsafe.Sizeof(deltaMessage{}) + 6*unsafe.Sizeof(storedDelta(0))) // A map has spare room.
 	memoryQuantum  = 256 << 10
 )
 
@@ -416,7 +417,7 @@ type scratch struct {
 	last      pointLabels
 	hashed    []series.Pair // the labels for labelHash
 	deltas    []deltaRun    // see findCollisions
-	stored    map[storedDelta]struct{}
+	stored    map[storedDelta]int
 	widest    int // length of the largest list or map so far
 }
 

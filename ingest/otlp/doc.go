@@ -24,11 +24,12 @@
 // Two rules are those of Prometheus 3.17, which the reference does not have yet: an exponential histogram keeps its zero threshold,
 // and with keep_identifying_resource_attributes, a resource has a target_info even if it has no other attributes.
 //
-// Deltas are stored as they come, with the label series.TemporalityLabel. Nothing is added up, so a retry never counts twice.
+// Deltas are stored as they come, with the label series.TemporalityLabel. Only those of one request are added up, so
+// a retry never counts twice.
 //
 // Data points are accepted out of order, so a sender gets no error if several processes write one series. The handler logs a
-// warning instead, when the start time of a series alternates (overlap.go), or a delta overwrites another (collisions.go). The
-// latter is also in the response. It is the only check that builds labels of its own, and it caches their hashes.
+// warning instead, when the start time of a series alternates (overlap.go), or a delta overwrites one of another request
+// (collisions.go). The latter is also in the response. It is the only check that builds labels of its own, and it caches their hashes.
 //
 // # Answers
 //

@@ -125,7 +125,7 @@ func (h *Handler) store(q *intake.Request, r *http.Request, f format) (response,
 	}
 	d := h.decoders.Get().(*decoder)
 	defer func() {
-		d.take, d.userScope = nil, nil
+		d.take, d.userScope, d.extra = nil, nil, ingest.ExtraLabels{}
 		if d.reset(); d.small() {
 			h.decoders.Put(d)
 		}
@@ -140,7 +140,7 @@ func (h *Handler) store(q *intake.Request, r *http.Request, f format) (response,
 		}
 	}
 	t := h.translation.Load()
-	d.writer = extra.Key().Hi
+	d.extra, d.writer = extra, extra.Key().Hi
 	d.userScope = userscope.Of(r.Context())
 	if d.userScope != nil {
 		d.writer ^= t.hash.Sum([]byte(d.userScope.Key())).Hi | 1
@@ -149,6 +149,7 @@ func (h *Handler) store(q *intake.Request, r *http.Request, f format) (response,
 		d.seen.Unmark(d.marks)
 		return response{}, err
 	}
+	h.metrics.labelCacheMisses.Add(float64(d.foldDeltas()))
 	d.batch.FromSender = true
 	res, err := extra.Append(r.Context(), h.next, &d.batch)
 	if err != nil {
@@ -159,8 +160,7 @@ func (h *Handler) store(q *intake.Request, r *http.Request, f format) (response,
 	// The steps after this one build some labels again, which repeats their warnings.
 	h.metrics.observe(d)
 
-	cacheMisses := d.findCollisions()
-	h.metrics.labelCacheMisses.Add(float64(cacheMisses))
+	d.findCollisions()
 	h.metrics.observeCollisions(d.collisions)
 	d.logOverlap(h.opts.Logger, time.Now())
 	return d.response(&res), nil

@@ -405,6 +405,15 @@ type warnings []struct {
 	text  string // empty if the sender got it recently
 }
 
+// restoreCounts resets the numbers to those of an earlier copy, and keeps the texts.
+func (w *warnings) restoreCounts(earlier warnings) {
+	for i := range *w {
+		if (*w)[i].count = 0; i < len(earlier) {
+			(*w)[i].count = earlier[i].count
+		}
+	}
+}
+
 // warn records a warning. For each key the sender gets the text only every ten minutes, since many send the same metrics
 // every few seconds.
 func (d *decoder) warn(w warning, about ingest.Key, text func() string) {

@@ -83,7 +83,11 @@ func (s *store) Append(_ context.Context, f *frame.Frame) ([]frame.Rejected, err
 		add(r, "%g", f.Values[i])
 	}
 	for _, h := range f.Histograms {
-		add(h.Ref, "%s", h.H)
+		if h.FH != nil {
+			add(h.Ref, "%s", h.FH)
+		} else {
+			add(h.Ref, "%s", h.H)
+		}
 	}
 	for _, e := range f.Exemplars {
 		add(e.Ref, "exemplar %g %s", e.V, e.Labels)
