@@ -77,6 +77,8 @@ func MayMixNames(expr parser.Expr) (may bool) {
 type window struct {
 	from, to int64
 	fixed    bool
+	// shifted is set within a subquery that has an offset.
+	shifted bool
 }
 
 type analysis struct {
@@ -93,7 +95,10 @@ func (a *analysis) visit(node parser.Node, w window) {
 			a.ok = false
 			return
 		}
+		a.checkAt(n.Timestamp, w)
+		shifted := w.shifted || n.OriginalOffset != 0
 		w = w.back(n.Timestamp, n.OriginalOffset, n.Range.Milliseconds())
+		w.shifted = shifted
 	case *parser.MatrixSelector:
 		if n.RangeExpr != nil {
 			a.ok = false
@@ -115,6 +120,12 @@ func (a *analysis) visit(node parser.Node, w window) {
 	for child := range parser.ChildrenIter(node) {
 		a.visit(child, w)
 	}
+}
+
+// checkAt gives up on an @ modifier within a subquery that has an offset. The engine shifts it by that offset if the subquery
+// happens to begin at the query's start, so the result depends on that start.
+func (a *analysis) checkAt(at *int64, w window) {
+	a.ok = a.ok && (at == nil || !w.shifted)
 }
 
 // evaluatedOnce reports whether the engine may evaluate an aggregation at the query's start only, since its argument is
@@ -151,6 +162,7 @@ func (a *analysis) selector(n *parser.VectorSelector, w window, back, ahead int6
 		a.ok = false
 		return
 	}
+	a.checkAt(n.Timestamp, w)
 	w = w.back(n.Timestamp, n.OriginalOffset, back)
 	w.to += ahead
 	a.selectors = append(a.selectors, Selector{Matchers: n.LabelMatchers, From: w.from, To: w.to, Fixed: w.fixed})

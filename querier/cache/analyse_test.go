@@ -47,6 +47,7 @@ func TestAnalyse(t *testing.T) {
 	for _, text := range []string{
 		`vector(1)`, `time()`, `1 + 2`, `m @ start()`, `sum(m @ end())`, `rate(m[5m] @ start())`, `max_over_time(m[1h:] @ end())`,
 		`rate(m[range()])`, `rate(m[1m+1m])`, `m offset (1m*2)`, `max_over_time(m[1h:step()])`, `m + step()`, `m + range()`, `m + start()`, `m + end()`,
+		`max_over_time((m + n @ 7)[2h:1h] offset -1h)`, `max_over_time((m + max_over_time(n[1h:] @ 7))[2h:] offset 1h)`,
 		`m smoothed`, `info(m)`, `m offset 290000000y`,
 		`quantile(time() % 2, m @ 7)`, `topk(scalar(m), abs(m @ 7)) + m`, `max_over_time(quantile(time(), m @ 7)[1h:])`,
 	} {
