@@ -101,7 +101,7 @@ var describers = map[string]func(l *list, n *cluster.NodeStatus, s Condition) Pr
 		return Problem{
 			Text: fmt.Sprintf("The disk of %s has only %s of free space. When it is full, writes are rejected.", n.Name, size(s.Count)),
 			Mend: "Delete other files from the disk, enlarge it, or restart the nodes with a smaller --storage.retention-size or --storage.retention. " +
-				"A shorter time waits for 24 hours, unless you repeat it in --storage.retention-confirm. This shows the size of each directory:",
+				"Repeat a shorter time, or a size below half of the data, in --storage.retention-confirm, or it does not apply at once. This shows the size of each directory:",
 			Command: "du -xhd1 " + Quote(s.Text),
 		}
 	},

@@ -88,7 +88,7 @@ func describeRetentionUnconfirmed(_ *list, n *cluster.NodeStatus, s Condition) P
 	inForce, wanted, _ := strings.Cut(s.Text, "\n")
 	p := Problem{
 		Text: fmt.Sprintf("%s keeps samples for %s, although its settings say %s. An earlier release has ignored that value, another "+
-			"setting has overridden it, or it is a size below a tenth of the data or of the previous limit. So it deletes nothing until it is confirmed.", n.Name, inForce, wanted),
+			"setting has overridden it, or it is a size below half of the data, or a tenth of the previous limit. So it deletes nothing until it is confirmed.", n.Name, inForce, wanted),
 		Mend: fmt.Sprintf("To apply it, restart the node with --storage.retention-confirm=%s. Otherwise correct it, or restore the setting that overrode it.", wanted),
 	}
 	if strings.HasPrefix(n.Software, "0.4.") { // That release lacks the flag.

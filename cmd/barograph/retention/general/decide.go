@@ -12,7 +12,8 @@ import (
 // Delay is how long a shorter time waits.
 const Delay = 24 * time.Hour
 
-// drasticFactor is how many times smaller than the previous limit, or than the data, a size has to be to look like a mistake.
+// drasticFactor is how many times smaller than the previous limit a size has to be to look like a mistake. So does one that
+// would delete over half of the data.
 const drasticFactor = 10
 
 // situation is the input of a decision, besides the record.
@@ -172,7 +173,7 @@ func (d *decision) decideSize() (wanted config.RetentionSize) {
 	confirmed := set.Confirm.Size == wanted
 	// A size limit can't wait, since it is the remedy for a full disk. But a wrong unit must not cost the data.
 	bytes := wanted.On(d.diskBytes)
-	isDrastic := bytes != 0 && bytes < max(limit, d.data.Bytes)/drasticFactor
+	isDrastic := bytes != 0 && bytes < max(limit/drasticFactor, d.data.Bytes/2)
 	switch {
 	case larger, wanted == r.Size:
 	case set.SizeLacksUnit && !confirmed:

@@ -51,7 +51,7 @@ func recordOf(t *testing.T, text string) record {
 // situationOf returns the start of a standalone node that has 10 GiB of data on a disk of 100 GiB.
 func situationOf(t *testing.T, args, file string, data oldest) situation {
 	settings := settingsOf(t, args, file)
-	return situation{settings: settings, atStart: settings, now: today, data: storage.Extent{Oldest: data, Bytes: 10 * gib}, diskBytes: 100 * gib}
+	return situation{settings: settings, atStart: settings, now: today, data: storage.Extent{Oldest: data, Bytes: 2 * gib}, diskBytes: 100 * gib}
 }
 
 func raw(days int) oldest     { return oldest{0: today.AddDate(0, 0, -days).UnixMilli()} }
