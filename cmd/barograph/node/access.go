@@ -86,7 +86,7 @@ func (n *Node) logAudience() {
 	}
 	switch audience := n.audience(); {
 	case audience == access.Nobody:
-		n.logger.Error(access.UsersMissing, "file", n.cfg.ConfigFile)
+		n.logger.Error("This node refuses all requests", "err", access.UsersMissing, "file", n.cfg.ConfigFile)
 	case audience == access.OwnMachine && n.cfg.Web.Visitors.Read:
 		n.logger.Info("This node has no users, so other machines may only read, and use the receivers that its flags enable")
 	case audience == access.OwnMachine:

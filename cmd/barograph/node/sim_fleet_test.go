@@ -133,7 +133,7 @@ func newSimNode(t *testing.T, name, configFile string) *simNode {
 	n.cfg = Config{ConfigFile: configFile, Name: name, segment: simSegment}
 	n.cfg.Storage.Path = filepath.Join(filepath.Dir(configFile), name)
 	n.cfg.Storage.ChunkMemory = 1 << 10 // So chunks are spilled, too.
-	n.cfg.Web.EnableAdminAPI = true // Else none drains or is removed.
+	n.cfg.Web.EnableAdminAPI = true     // Else none drains or is removed.
 
 	// The file that says which queries run is no part of the data, and on the machine's disk.
 	require.NoError(t, os.MkdirAll(n.cfg.Storage.Path, 0o700))
