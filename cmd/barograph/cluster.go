@@ -348,7 +348,10 @@ func (c *clusterClient) print(ctx context.Context, w io.Writer, s *cluster.Statu
 	if c.format == "json" {
 		enc := json.NewEncoder(w)
 		enc.SetIndent("", "  ")
-		return enc.Encode(s)
+		return enc.Encode(struct {
+			*cluster.Status
+			Problems []problems.Problem `json:"problems"`
+		}{s, append([]problems.Problem{}, c.problems(ctx, s)...)})
 	}
 	if s.Cluster == "" {
 		if s.Standby != nil {

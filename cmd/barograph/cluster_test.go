@@ -142,6 +142,13 @@ func TestClusterCommands(t *testing.T) {
 	require.Equal(t, uint64(42), s.Epoch)
 }
 
+func TestStatusInJSONHasProblems(t *testing.T) {
+	config := fileWith(t, "barograph: {notifications: {enabled: false}}")
+	code, out, errOut := do("cluster", "status", "--format=json", "--url="+serving(t, t.TempDir(), "--config.file="+config).url)
+	require.Zero(t, code, errOut)
+	require.Contains(t, out, `"id": "notifications-off"`)
+}
+
 // statuses answers requests for the status with these, in order. An empty one is an error.
 func statuses(t *testing.T, list ...cluster.Status) *clusterClient {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

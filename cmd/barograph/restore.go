@@ -44,7 +44,7 @@ type restorer struct {
 func restoreCommand(app *kingpin.Application) command {
 	clause := app.Command("restore", "Restore a backup into a running node or cluster. A restore only adds data, so it is safe to repeat.")
 	c := &restorer{}
-	c.source.register(clause, "By default, the target's own backups are only used if there are no others. It is required if the target has "+
+	c.source.register(clause, "It is required to restore the target's own backups without --as-of, if the target has "+
 		"taken over from the other cluster, if the other backups are those of a drill, "+
 		"and with --as-of if several clusters have a backup from before that time.")
 	c.target.register(clause)
@@ -131,8 +131,9 @@ func (c *restorer) cluster(s streams, store *backups, target string, asOf pointI
 
 	// A new cluster creates a location that is mistyped or not mounted, and backs itself up there.
 	if c.source.cluster == "" && c.source.asOf == "" && clusters[0].ID == target {
-		fmt.Fprintf(s.err, "warning: %s has only the target's own backups, which begin at %s. If you meant to restore another cluster, "+
-			"keep its backups, and check that this location is correct and mounted.\n", store.location, backupTime(clusters[0].Entries[0].Time))
+		return nil, fmt.Errorf("%s has only the target's own backups, which begin at %s. If you meant to restore another cluster, keep its backups, "+
+			"and check that this location is correct and mounted. To restore these, add --cluster=%s",
+			store.location, backupTime(clusters[0].Entries[0].Time), escape(target))
 	}
 	return clusters[0], nil
 }
@@ -299,7 +300,7 @@ func (c *restorer) sendSamples(ctx context.Context, s streams, plan *restore.Pla
 	}
 	fmt.Fprintf(s.out, "Restored %s in %s.\n", counted(result.Stored(), "sample"), time.Since(p.start).Round(time.Millisecond))
 	if err == nil && len(c.match) > 0 && result.Samples == 0 && len(result.Rejected) == 0 && len(losses) == 0 {
-		fmt.Fprintln(s.err, "warning: --match selects no samples of this backup; check the selector, or add --as-of if the series were deleted")
+		missing = append(missing, errors.New("--match selects no samples of this backup; check the selector, or add --as-of if the series were deleted"))
 	}
 	return missing, err
 }

@@ -227,7 +227,7 @@ func TestRestoreChoosesACluster(t *testing.T) {
 	dir, r := t.TempDir(), newRestoreTarget(t)
 	require.Contains(t, r.restore(1, dir), "no backups were found")
 	writeBackups(t, dir, "ef56", "prod")
-	require.Contains(t, r.restore(0, dir), "Backup:   cluster prod (ef56)")
+	require.Contains(t, r.restore(1, dir), "To restore these, add --cluster=ef56")
 	writeBackups(t, dir, "ab12", "prod")
 	require.Contains(t, r.restore(0, dir), "add --cluster=ef56.\nBackup:   cluster prod (ab12)")
 	writeBackups(t, dir, "cd34", "test")
@@ -243,11 +243,11 @@ func TestRestoreChoosesACluster(t *testing.T) {
 }
 
 // With a share that is not mounted, a new cluster finds only the backups that it has just written itself.
-func TestRestoreWarnsOfTheTargetsOwnBackups(t *testing.T) {
+func TestRestoreRefusesTheTargetsOwnBackups(t *testing.T) {
 	const warning = "has only the target's own backups, which begin at 2026-01-02T12:00:00.000Z"
 	dir, r := t.TempDir(), newRestoreTarget(t)
 	writeBackups(t, dir, r.bulk.ClusterID, "prod")
-	require.Contains(t, r.restore(0, dir), warning)
+	require.Contains(t, r.restore(1, dir), warning)
 	require.NotContains(t, r.restore(0, dir, "--cluster=prod"), warning)
 	require.NotContains(t, r.restore(0, dir, "--as-of=2026-01-02T12:00:10Z"), warning)
 
@@ -300,10 +300,10 @@ func TestRestoreAfterADrill(t *testing.T) {
 	require.Contains(t, r.restore(0, dir, "--cluster=west"), "Backup:   cluster west (ef56)")
 }
 
-func TestRestoreWarnsOfAnEmptyMatch(t *testing.T) {
+func TestRestoreFailsOnAnEmptyMatch(t *testing.T) {
 	dir, r := t.TempDir(), newRestoreTarget(t)
 	writeBackups(t, dir, "ab12", "prod")
-	require.Contains(t, r.restore(0, dir, "--match=misspelt"), "--match selects no samples")
+	require.Contains(t, r.restore(1, dir, "--match=misspelt"), "--match selects no samples")
 	require.NotContains(t, r.restore(0, dir, `--match={__name__=~".+"}`), "--match selects no samples")
 }
 

@@ -103,6 +103,10 @@ func eachSelector(node parser.Node, visit func([]*labels.Matcher)) {
 	switch n := node.(type) {
 	case *parser.VectorSelector:
 		visit(n.LabelMatchers)
+	case *parser.AggregateExpr:
+		if countsAnySeries(n) {
+			return
+		}
 	case *parser.Call:
 		if n.Func.Name == "info" && !namesMetrics(n.Args[1:]) {
 			visit(targetInfo)
@@ -113,6 +117,17 @@ func eachSelector(node parser.Node, visit func([]*labels.Matcher)) {
 	for child := range parser.ChildrenIter(node) {
 		eachSelector(child, visit)
 	}
+}
+
+// countsAnySeries reports whether an aggregation only counts or groups the series of a selector without a name, as people do who
+// look at their cost. That depends on no metric in particular.
+func countsAnySeries(n *parser.AggregateExpr) bool {
+	operand := n.Expr
+	for inner, ok := operand.(*parser.ParenExpr); ok; inner, ok = operand.(*parser.ParenExpr) {
+		operand = inner.Expr
+	}
+	selector, ok := operand.(*parser.VectorSelector)
+	return ok && (n.Op == parser.COUNT || n.Op == parser.GROUP) && len(Named(selector.LabelMatchers)) == 0
 }
 
 func namesMetrics(args parser.Expressions) bool {

@@ -30,9 +30,14 @@ func TestReads(t *testing.T) {
 		`{__name__!="a", x="1"}`:                                     {`{__name__!="a", x="1"}`},
 		`{__name__=~".+"}`:                                           {Everything},
 		`{x="1", y="` + strings.Repeat("y", maxPatternBytes) + `"}`:  {`{x="1"}`},
-		`info(a)`:                          {"a", "target_info"},
-		`info(a, {cluster=~".+"})`:         {"a", "target_info"},
-		`info(a, {__name__="build_info"})`: {"a", "build_info"},
+		`count by (team) ({__name__=~".+"})`:                         nil,
+		`group(({x="1"}))`:                                           nil,
+		`count(a)`:                                                   {"a"},
+		`count({x="1"} > 1)`:                                         {`{x="1"}`},
+		`sum({x="1"})`:                                               {`{x="1"}`},
+		`info(a)`:                                                    {"a", "target_info"},
+		`info(a, {cluster=~".+"})`:                                   {"a", "target_info"},
+		`info(a, {__name__="build_info"})`:                           {"a", "build_info"},
 	} {
 		expr, err := experimental.ParseExpr(query)
 		require.NoError(t, err)

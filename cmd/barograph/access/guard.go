@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"net/http"
 	"sync/atomic"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -41,7 +42,8 @@ type Guard struct {
 	passwords *passwords
 	verifier  *oidc.Verifier
 	metrics   *metrics
-	strangers refused.Clients
+	// strangers got 503 from a node without users. The others are writers that got 401 and 403.
+	strangers, unknown, forbidden refused.Clients
 }
 
 // NewGuard returns a Guard for the users, which may be nil.
@@ -106,6 +108,7 @@ func (g *Guard) Protect(port Port, pattern string, next http.Handler) http.Handl
 		}
 		a, user, refused := g.authorize(users, &route, r)
 		if refused != nil {
+			g.noteDenied(r, &route, refused)
 			g.refuse(w, r, route.format, refused)
 			return
 		}
@@ -159,6 +162,22 @@ func (g *Guard) authorize(users *Users, route *Route, r *http.Request) (*account
 func (g *Guard) refuse(w http.ResponseWriter, r *http.Request, format format, f *refusal) {
 	g.metrics.refused[f.reason].Inc()
 	f.write(w, r, format)
+}
+
+// noteDenied remembers a client whose samples are refused for good.
+func (g *Guard) noteDenied(r *http.Request, route *Route, f *refusal) {
+	switch status := reasons[f.reason].status; {
+	case route.Roles != Write || route.Effect != Stores:
+	case status == http.StatusUnauthorized:
+		g.unknown.Record(r.RemoteAddr, r, true, time.Now())
+	case status == http.StatusForbidden:
+		g.forbidden.Record(r.RemoteAddr, r, true, time.Now())
+	}
+}
+
+// DeniedWriters returns the clients whose writes have recently got 401, and those whose writes have got 403.
+func (g *Guard) DeniedWriters() (unknown, forbidden []refused.Client) {
+	return g.unknown.Recent(time.Now()), g.forbidden.Recent(time.Now())
 }
 
 // MayReadStatus reports whether the caller of a public route may see details about the node and its cluster.

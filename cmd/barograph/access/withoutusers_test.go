@@ -123,3 +123,15 @@ func TestAnonymousOnThePushPort(t *testing.T) {
 		require.Equal(t, http.StatusUnauthorized, call(g, MainPort, pattern, request()).Code, pattern)
 	}
 }
+
+func TestDeniedWritersAreNamed(t *testing.T) {
+	g := newGuard(mustLoad(t, listOf(user("reader", "roles: [read]"))))
+	call(g, MainPort, "POST /api/v1/write", from("10.0.0.1:1", "n1", "Authorization", "Bearer rotated-away"))
+	call(g, MainPort, "POST /api/v1/write", from("10.0.0.2:1", "n1", "Authorization", "Bearer reader-token"))
+	call(g, MainPort, query, from("10.0.0.3:1", "n1"))
+
+	unknown, forbidden := g.DeniedWriters()
+	require.Len(t, unknown, 1)
+	require.Len(t, forbidden, 1)
+	require.Equal(t, []string{"10.0.0.1", "10.0.0.2"}, []string{unknown[0].Host, forbidden[0].Host})
+}

@@ -74,9 +74,9 @@ func TestUndoARetentionRule(t *testing.T) {
 	require.Equal(t, 3, samples())
 	require.Contains(t, run(0, command[1:]...), `1. {env="prod"} keeps 3d: no samples before`)
 	require.Equal(t, 1, samples())
-	require.Contains(t, run(1, "restore", "--from="+before), "Skipped 2 samples that the target's retention rules do not keep")
+	require.Contains(t, run(1, "restore", "--as-of=now", "--from="+before), "Skipped 2 samples that the target's retention rules do not keep")
 	postTo(t, addr, "/api/v1/admin/backup")
-	run(0, "restore", "--from="+backups)
+	run(0, "restore", "--as-of=now", "--from="+backups)
 	require.Equal(t, 1, samples())
 
 	write("")
@@ -85,6 +85,6 @@ func TestUndoARetentionRule(t *testing.T) {
 	// The status shows what Raft has committed. The storage applies that one commit later.
 	eventually(t, time.Minute, "imports without the rule", func() bool { return !strings.Contains(ask(t, addr, "/api/v1/import/chunks"), "prod") })
 	require.Equal(t, 1, samples())
-	run(0, "restore", "--from="+before)
+	run(0, "restore", "--as-of=now", "--from="+before)
 	require.Equal(t, 3, samples())
 }

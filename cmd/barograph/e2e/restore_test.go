@@ -61,7 +61,7 @@ func TestUndoingADeletion(t *testing.T) {
 	status, text := r.send(n1, http.MethodPost, "/api/v1/admin/tsdb/delete_series?match[]=kill_test", "", "")
 	require.Equal(t, http.StatusNoContent, status, text)
 	r.backUpThrough(bucket.Config{}, n1)
-	out := succeed(t, "restore", from, url)
+	out := succeed(t, "restore", from, url, "--cluster=e2e")
 	require.Zero(t, firstCount(t, load, n1), "a plain restore leaves out deleted samples")
 
 	flags := regexp.MustCompile(`restore with (--as-of=\S+) --match='(.*)'`).FindStringSubmatch(out)

@@ -225,3 +225,20 @@ func TestStartWithoutAScope(t *testing.T) {
 	require.True(t, seesAll())
 	r.problem("")
 }
+
+func TestReloadSaysWhatNeedsARestart(t *testing.T) {
+	const atStart = "barograph: {query: {lookback_delta: 5m}}"
+	cfg := testConfig(t, atStart)
+	cfg.Web.EnableLifecycle = true
+	r := start(t, cfg)
+	const changed = "barograph: {query: {lookback_delta: 10m}}"
+	for _, text := range []string{changed, changed, atStart} {
+		put(t, cfg, "barograph.yml", text)
+		_, answer := r.do(http.MethodPost, "/-/reload", "")
+		require.Equal(t, text == changed, strings.Contains(answer, "need a restart: barograph.query"), answer)
+		eventually(t, func() bool {
+			_, problems := r.do(http.MethodGet, "/api/v1/status/problems", "")
+			return strings.Contains(problems, "config-needs-restart") == (text == changed)
+		})
+	}
+}

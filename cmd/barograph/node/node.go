@@ -47,6 +47,7 @@ import (
 type Node struct {
 	cfg           Config
 	options       config.Barograph // the settings at the start, with the flags applied
+	fileAtStart   *config.File
 	logger        *slog.Logger
 	clock         *wallclock.Clock // has the cluster's time
 	registry      prometheus.Registerer
@@ -164,6 +165,7 @@ func newNode(cfg Config, all registry) (_ *Node, err error) {
 		return nil, err
 	}
 	file := prepared.File
+	n.fileAtStart = file
 	n.options, n.follows = cfg.Override(file.Barograph), file.Follow() != nil
 	n.options.Retention.Retention = cfg.RetentionSettings(file).WithDefaults()
 	n.duties = site.PrimaryDuties

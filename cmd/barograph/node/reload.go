@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"strings"
 	"time"
 
 	"github.com/prometheus/common/version"
@@ -100,8 +99,9 @@ func (n *Node) reloadConfig(kind reloadKind) (changed []string, err error) {
 		n.reportReloadFailure(err, kind)
 		return nil, fmt.Errorf("reload configuration: %w", err)
 	}
-	if fixed := config.RestartRequired(n.file.Load(), f.File); len(fixed) > 0 {
-		n.logger.Warn("Changes of these keys need a restart", "keys", strings.Join(fixed, ", "))
+	n.monitor.SetRestartNeeded(config.RestartRequired(n.fileAtStart, f.File))
+	if keys := n.monitor.RestartNeeded(); keys != "" {
+		n.logger.Warn("Changes of these keys need a restart", "keys", keys)
 	}
 	changed = access.ChangedRights(n.file.Load().Users(), f.Users())
 	n.apply(f)
@@ -176,9 +176,12 @@ func (n *Node) serveReload(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
 	}
+	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+	if keys := n.monitor.RestartNeeded(); keys != "" {
+		fmt.Fprintf(w, "Changes of these keys need a restart: %s.\n", keys)
+	}
 	if rules := n.ruling.Load(); rules != nil {
 		if held := rules.HeldFiles(); held != "" {
-			w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 			fmt.Fprintln(w, held)
 		}
 	}

@@ -13,9 +13,11 @@ const (
 	accessLost       = "access-lost"
 	accessDiffers    = "access-differs"
 	accessWithoutTLS = "access-without-tls"
-	// clientsRefused and writersRefused are conditions. Text: the first client; Count: such clients.
-	clientsRefused = "clients-refused"
-	writersRefused = "writers-refused"
+	// These four are conditions. Text: the first client; Count: such clients.
+	clientsRefused   = "clients-refused"
+	writersRefused   = "writers-refused"
+	writersUnknown   = "writers-unknown"
+	writersForbidden = "writers-forbidden"
 	// limitUnusable is a condition. Text: the warning about a limit; Count: such limits.
 	limitUnusable = "limit-unusable"
 	// scopeRecorded is a condition. Text: a user whose scope is only recorded; Count: such users.
@@ -30,19 +32,45 @@ func (c *checker) accessConditions() []Condition {
 	if guard.LacksUsers() {
 		return []Condition{{ID: accessLost}}
 	}
-	return strangerConditions(guard.Strangers())
+	return append(strangerConditions(guard.Strangers()), deniedConditions(guard.DeniedWriters())...)
 }
 
 // strangerConditions names the writers that keep retrying or, if there are none, any client.
 func strangerConditions(clients []refused.Client) []Condition {
+	if writers := retrying(writersRefused, clients); len(writers) > 0 || len(clients) == 0 {
+		return writers
+	}
+	return []Condition{{ID: clientsRefused, Text: clients[0].String(), Count: int64(len(clients))}}
+}
+
+// deniedConditions names the writers that keep getting 401, and those that keep getting 403.
+func deniedConditions(unknown, forbidden []refused.Client) []Condition {
+	return append(retrying(writersUnknown, unknown), retrying(writersForbidden, forbidden)...)
+}
+
+// retrying returns a condition for the clients that keep trying to write, if there are any.
+func retrying(id string, clients []refused.Client) []Condition {
+	clients = slices.DeleteFunc(slices.Clone(clients), func(c refused.Client) bool { return !c.Retries() })
 	if len(clients) == 0 {
 		return nil
 	}
-	id := clientsRefused
-	if clients[0].Retries() {
-		id, clients = writersRefused, slices.DeleteFunc(clients, func(c refused.Client) bool { return !c.Retries() })
-	}
 	return []Condition{{ID: id, Text: clients[0].String(), Count: int64(len(clients))}}
+}
+
+func describeWritersUnknown(_ *list, n *cluster.NodeStatus, s Condition) Problem {
+	return Problem{
+		Text: fmt.Sprintf("%s keeps answering 401 to writes from %s, whose credentials are missing or wrong.%s Prometheus drops such samples.",
+			n.Name, s.Text, others(s.Count, "Other such writers: %d.")),
+		Mend: "If that is a sender of yours, give it the token of a user with the role write.",
+	}
+}
+
+func describeWritersForbidden(_ *list, n *cluster.NodeStatus, s Condition) Problem {
+	return Problem{
+		Text: fmt.Sprintf("%s keeps answering 403 to writes from %s, whose user may not send them.%s Prometheus drops such samples.",
+			n.Name, s.Text, others(s.Count, "Other such writers: %d.")),
+		Mend: "Give its user the role or the tenant that it needs, or give the sender the token of another user. Its log has the reason.",
+	}
 }
 
 func describeClientsRefused(_ *list, n *cluster.NodeStatus, s Condition) Problem {

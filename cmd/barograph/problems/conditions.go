@@ -40,7 +40,12 @@ var describers = map[string]func(l *list, n *cluster.NodeStatus, s Condition) Pr
 	accessLost:     describeAccessLost,
 	clientsRefused: describeClientsRefused,
 	writersRefused: describeWritersRefused,
-	limitUnusable:  describeLimitUnusable,
+
+	writersUnknown:     describeWritersUnknown,
+	writersForbidden:   describeWritersForbidden,
+	configNeedsRestart: describeConfigNeedsRestart,
+
+	limitUnusable: describeLimitUnusable,
 
 	nodeDisconnected: describeNodeDisconnected,
 	addressUnusable:  describeAddressUnusable,

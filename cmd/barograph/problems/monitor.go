@@ -44,6 +44,7 @@ type Monitor struct {
 	phase         atomic.Int32
 	reloadError   atomic.Pointer[string] // nil if the last reload succeeded
 	guard         atomic.Pointer[access.Guard]
+	restartKeys   atomic.Pointer[string]
 	scopesError   atomic.Pointer[error]  // of the last attempt to record the scopes
 	member        atomic.Pointer[Member] // nil on a standalone node
 	raft          atomic.Pointer[consensus.Group]
