@@ -406,10 +406,11 @@ type warnings []struct {
 }
 
 // restoreCounts resets the numbers to those of an earlier copy, and keeps the texts.
-func (w *warnings) restoreCounts(earlier warnings) {
-	for i := range *w {
-		if (*w)[i].count = 0; i < len(earlier) {
-			(*w)[i].count = earlier[i].count
+func (ws warnings) restoreCounts(earlier warnings) {
+	for i := range ws {
+		ws[i].count = 0
+		if i < len(earlier) {
+			ws[i].count = earlier[i].count
 		}
 	}
 }
