@@ -261,7 +261,7 @@ barograph:
 `, p.primary.urls(), p.secondary.urls())})
 
 	p.launchOutside("http://"+p.observer+"/-/ready", binary, "serve", "--web.listen-address="+p.observer, "--cluster.region=outside",
-		"--config.file="+filepath.Join(dir, "barograph.yml"), "--storage.path="+filepath.Join(dir, "data"))
+		"--config.file="+filepath.Join(dir, "barograph.yml"), "--storage.path="+filepath.Join(dir, "data"), "--web.open-access")
 }
 
 // startFlink starts a job with one reporter for each site. Both have the settings of the manual, so they push the same labels.

@@ -101,7 +101,8 @@ func TestRegionsFigures(t *testing.T) {
 	start := func(s *site, name, web, config string, args ...string) {
 		file := filepath.Join(dir, name)
 		require.NoError(t, os.WriteFile(file+".yml", []byte("barograph: {self_scrape: {enabled: false}, "+config+"}"), 0o600))
-		launch(t, "http://"+web+"/-/ready", file+".log", s.run, append([]string{"serve", "--storage.path=" + file, "--web.listen-address=" + web, "--config.file=" + file + ".yml"}, args...)...)
+		serve := []string{"serve", "--storage.path=" + file, "--web.listen-address=" + web, "--web.open-access", "--config.file=" + file + ".yml"}
+		launch(t, "http://"+web+"/-/ready", file+".log", s.run, append(serve, args...)...)
 	}
 	var others []string
 	for i, f := range all[1:] {
