@@ -18,7 +18,8 @@ import (
 func (c *configCheck) access(s streams, path string, f *config.File) error {
 	var flags map[string]string
 	var found struct{ Problems []problems.Problem }
-	if target := c.selectors.target; c.selectors.asks {
+	if c.selectors.asks {
+		target := c.selectors.target
 		client, ctx := &clusterClient{target: target}, context.Background()
 		err := errors.Join(client.do(ctx, http.MethodGet, "status/flags", nil, &flags), client.do(ctx, http.MethodGet, "status/problems", nil, &found))
 		if err != nil {

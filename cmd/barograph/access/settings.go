@@ -157,7 +157,8 @@ func Complete(s *Settings, n *yaml.Node) *Settings {
 		keepBlanks(&given.Anonymous, &a.Scope, &a.Tenants)
 		s.checkLimits(Anonymous, &given.Anonymous)
 		var keys struct{ Port, Roles yaml.Node }
-		if _ = given.Anonymous.Decode(&keys); !keys.Port.IsZero() && a.Port == nil {
+		_ = given.Anonymous.Decode(&keys) // It was decoded before.
+		if !keys.Port.IsZero() && a.Port == nil {
 			a.Port = new(string)
 		}
 		a.portComesLate = given.Anonymous.Style&yaml.FlowStyle == 0 && !keys.Roles.IsZero() && keys.Port.Line > keys.Roles.Line

@@ -41,7 +41,8 @@ func TestClusterNeedsASecret(t *testing.T) {
 		"--cluster.gossip-key-file=g " + certificates:                            "",
 		"--cluster.rpc-address=localhost:1 --cluster.gossip-address=127.1.2.3:2": "",
 	} {
-		if err := parseFlags(t, "--cluster.name=prod "+args).Validate(); want == "" {
+		err := parseFlags(t, "--cluster.name=prod "+args).Validate()
+		if want == "" {
 			require.NoError(t, err, args)
 		} else {
 			require.ErrorContains(t, err, want, args)

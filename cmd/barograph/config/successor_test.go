@@ -142,7 +142,8 @@ func TestFileEndsInUserWithoutScope(t *testing.T) {
 		head + scoped + "      - {name: last,\n         certificate_name: last, roles: [read]}": "",
 		head + "      - {name: ops, certificate_name: ops, roles: [read], scope: all}\n" + last: "",
 	} {
-		if _, err := checkTwo(t, "", text); refused == "" {
+		_, err := checkTwo(t, "", text)
+		if refused == "" {
 			require.NoError(t, err, text)
 		} else {
 			require.ErrorContains(t, err, `ends in the entry of user "`+refused+`"`, text)
