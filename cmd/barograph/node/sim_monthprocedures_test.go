@@ -171,7 +171,8 @@ func (m *month) changeRetention() {
 	m.checkExpired()
 }
 
-// limitSize gives one node room for only half of its data. The model is not told, since the other replicas have everything.
+// limitSize gives one node room for only two thirds of its data, which needs no confirmation. The model is not told, since the
+// other replicas have everything.
 func (m *month) limitSize() {
 	n := m.byRole()[0]
 	m.flushAll()
@@ -181,7 +182,7 @@ func (m *month) limitSize() {
 	}
 
 	m.small = n
-	m.sizeLimit = fmt.Sprint(size/2, "B")
+	m.sizeLimit = fmt.Sprint(size*2/3, "B")
 	m.restartInTurn([]*simNode{n}, m.settings)
 	m.await("the size limit of "+n.name, procedureTimeout, func() error {
 		if n.running().metric("barograph_storage_retained_parts_total") == 0 {
