@@ -10,7 +10,7 @@ image:
 # At least 3. Drain a node before you lower this, which needs adminAPI.
 replicas: 3
 
-# Who may use the cluster.
+# Access control for clients.
 access:
   # tokens: the users reader, writer and admin, whose tokens are in a Secret, and any that you add under users.
   # users: only those that you configure.
