@@ -7,8 +7,13 @@ import (
 	"time"
 )
 
-// barrierRetry is the time after which a barrier is proposed again. A node that is far behind may get it only in a snapshot.
-const barrierRetry = time.Second
+const (
+	// firstBarrierRetry is the time after which a barrier is proposed again. A follower learns of a commit with the next entry, and
+	// in an idle cluster only after up to a second.
+	firstBarrierRetry = 10 * time.Millisecond
+	// barrierRetry is the time between further attempts. A node that is far behind may get a barrier only in a snapshot.
+	barrierRetry = time.Second
+)
 
 var errBehind = errors.New("this node has not received the latest series lists of pushed groups")
 
@@ -23,7 +28,7 @@ func (l *Lists) CatchUp(ctx context.Context, local *State) error {
 	reached, forget := local.watch(name)
 	defer forget()
 
-	for {
+	for retry := firstBarrierRetry; ; retry = barrierRetry {
 		if err := l.Put(ctx, name, nil); err != nil {
 			return err
 		}
@@ -32,7 +37,7 @@ func (l *Lists) CatchUp(ctx context.Context, local *State) error {
 			return nil
 		case <-ctx.Done():
 			return context.Cause(ctx)
-		case <-time.After(barrierRetry):
+		case <-time.After(retry):
 		}
 	}
 }
