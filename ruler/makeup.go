@@ -7,6 +7,7 @@ import (
 
 	"github.com/barograph-db/barograph/ruler/ledger"
 	"github.com/barograph-db/barograph/ruler/rules"
+	"github.com/barograph-db/barograph/storage/backoff"
 )
 
 // The recording rules of an active site skip the time for which it lacks samples (othersite.go). Once these have been copied from
@@ -21,11 +22,27 @@ import (
 // the wait for inputs, which may be stuck.
 const makeUpWindow = 15 * time.Minute
 
-// makeUp evaluates recording rules for the time in which samples were missing, until the next current evaluation is due.
-func (u *runner) makeUp(ctx context.Context, due time.Time) {
+// fillCheckInterval is how often a group that waits for its next evaluation looks for a fill. Its readers wait for it.
+const fillCheckInterval = 15 * time.Second
+
+// makeUpUntil makes up for each fill that ends before the next current evaluation is due. It returns shortly before that.
+func (u *runner) makeUpUntil(ctx context.Context, due time.Time) {
 	if u.opts.OtherSite == nil || !records(u.group) {
 		return
 	}
+	for {
+		u.makeUp(ctx, due)
+
+		// The caller notices a clock that was set back.
+		left := u.opts.Clock.Until(due)
+		if left <= fillCheckInterval || left > u.group.Interval+setBack || !backoff.Sleep(ctx, fillCheckInterval) {
+			return
+		}
+	}
+}
+
+// makeUp evaluates recording rules for the time in which samples were missing. It waits for inputs only until due.
+func (u *runner) makeUp(ctx context.Context, due time.Time) {
 	other := u.opts.OtherSite()
 	if other.History != nil || len(other.unfilled(u.outages())) > 0 {
 		return

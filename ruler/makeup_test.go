@@ -73,6 +73,21 @@ func TestGroupsAreMadeUpForAfterTheirInputs(t *testing.T) {
 	})
 }
 
+func TestGroupWithALongIntervalIsMadeUpForSoon(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		f := newFleet(t, 3, `
+- {name: slow, interval: 5m, rules: [{record: a, expr: clock}]}
+- {name: reader, interval: 1m, rules: [{record: b, expr: a}]}
+`)
+		f.answers["clock"] = func(at int64) (promql.Vector, error) { return one(float64(at)), nil }
+		skipped := skipAndFill(f)
+		require.Less(t, len(f.recordedIn("b", skipped)), 3)
+		time.Sleep(30 * time.Second)
+		require.GreaterOrEqual(t, len(f.recordedIn("a", skipped)), 2)
+		require.Len(t, f.recordedIn("b", skipped), 11)
+	})
+}
+
 func TestInputThatIsNeverMadeUpForStopsNoGroup(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3, `

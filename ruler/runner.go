@@ -119,7 +119,7 @@ func (u *runner) run(ctx, all context.Context) {
 		}
 		if backlog == nil {
 			u.closeSeam(ctx)
-			u.makeUp(ctx, u.due(u.group, at))
+			u.makeUpUntil(ctx, u.due(u.group, at))
 		}
 		if !backoff.Sleep(ctx, u.opts.Clock.Until(u.due(u.group, at))) || !u.awaitRecorded(ctx, at) {
 			return
