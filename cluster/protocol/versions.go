@@ -22,6 +22,8 @@ const (
 // The version that each feature of this release needs.
 const (
 	NormalizedForwarding = Release090 // Nodes validate and normalize histograms before they forward them.
+	ListedTurns          = Release090 // The list of a pushed group says whether processes take turns in it.
+	MarkedPuts           = Release090 // At an active site, the timestamp of a push shows whether it was a PUT.
 )
 
 // TooOld follows the name of a site or a region that is refused.

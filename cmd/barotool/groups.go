@@ -16,6 +16,7 @@ type groupLine struct {
 	Series []string `json:"series,omitempty"` // fingerprints
 	Ending []string `json:"ending,omitempty"`
 	Scope  string   `json:"scope,omitempty"`
+	Shared bool     `json:"shared,omitempty"`
 }
 
 func (g groupLine) String() string {
@@ -25,6 +26,9 @@ func (g groupLine) String() string {
 	s := fmt.Sprintf("%s: %d series of %s: %s", g.Group, len(g.Series), g.Labels, strings.Join(g.Series, " "))
 	if len(g.Ending) > 0 {
 		s += "; ending: " + strings.Join(g.Ending, " ")
+	}
+	if g.Shared {
+		s += "; shared"
 	}
 	if g.Scope != "" {
 		s += "; scope: " + g.Scope
@@ -57,6 +61,7 @@ func (d *dump) dumpGroups(path string) error {
 				line.Scope = s.String()
 			}
 			line.Labels, line.Series, line.Ending = l.Common.String(), fingerprints(l.Stay), fingerprints(l.Ends)
+			line.Shared = l.Turns != groups.NoTurns
 		}
 		keep(d.print("group", line))
 	})

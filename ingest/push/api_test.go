@@ -36,7 +36,7 @@ func TestNativeHistogramsAreShown(t *testing.T) {
 		}
 		require.Equal(t, 200, w.push("PUT", "/metrics/job/j", body.String(), "Content-Type", protobufType))
 
-		text, err := w.Part(t.Context(), true)
+		text, err := w.Part(t.Context(), JSONListing)
 		require.NoError(t, err)
 		var groups []struct {
 			Native, Both struct{ Metrics json.RawMessage }
@@ -47,7 +47,7 @@ func TestNativeHistogramsAreShown(t *testing.T) {
 		require.JSONEq(t, `[{`+native+`}]`, string(groups[0].Native.Metrics))
 		require.JSONEq(t, `[{`+native+`, "classic_buckets": {"1": "3", "+Inf": "6"}}]`, string(groups[0].Both.Metrics))
 
-		text, err = w.Part(t.Context(), false)
+		text, err = w.Part(t.Context(), TextListing)
 		require.NoError(t, err)
 		for _, part := range []string{"both_count{", "both_sum{", "native_count{", "native_bucket{"} {
 			require.Equal(t, 1, strings.Count(string(text), part), "%s in\n%s", part, text)
@@ -66,7 +66,7 @@ func TestCustomBucketsAreShown(t *testing.T) {
 		require.Equal(t, 200, w.push("PUT", "/metrics/job/j", "# TYPE h histogram\n"+strings.Join(pushed, "\n")+"\n"))
 		require.Len(t, w.natives, 1)
 
-		text, err := w.Part(t.Context(), false)
+		text, err := w.Part(t.Context(), TextListing)
 		require.NoError(t, err)
 		timestamp := fmt.Sprintf(" %d\n", w.begin.UnixMilli())
 		require.Contains(t, string(text), strings.Join(pushed, timestamp)+timestamp)
@@ -78,13 +78,13 @@ func TestSeriesOfTwoGroupsIsShownOnce(t *testing.T) {
 	inWorld(t, Settings{}, func(w *world) {
 		require.Equal(t, 200, w.push("PUT", "/metrics/job/backup", "files{disk=\"a\"} 100\n"))
 		w.after(time.Second)
-		require.Equal(t, 200, w.push("PUT", "/metrics/job/backup/disk/a", "files 105\n"))
+		require.Equal(t, 200, w.pushUnnoticed("/metrics/job/backup/disk/a", "files 105\n"))
 		w.after(time.Second)
-		text, err := w.Part(t.Context(), false)
+		text, err := w.Part(t.Context(), TextListing)
 		require.NoError(t, err)
 		require.Equal(t, 1, strings.Count(string(text), "files{"), string(text))
 		require.Contains(t, string(text), `files{disk="a",instance="",job="backup"} 105 `)
-		text, err = w.Part(t.Context(), true)
+		text, err = w.Part(t.Context(), JSONListing)
 		require.NoError(t, err)
 		require.Contains(t, string(text), `"value":"100"`)
 		require.Contains(t, string(text), `"value":"105"`)

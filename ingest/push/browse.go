@@ -257,7 +257,7 @@ func (g *Gateway) browse(ctx context.Context, q browseRequest) (res browsed, err
 		if res.More = len(res.Groups) >= q.Limit; res.More {
 			break
 		}
-		snapshot, err := g.snapshot(ctx, c.key)
+		snapshot, err := g.snapshot(ctx, c.key, JSONListing)
 		if err != nil {
 			return res, err
 		}

@@ -207,7 +207,7 @@ func (g *Gateway) revive(ctx context.Context, one *imported, at int64, whole boo
 	if err != nil {
 		return err
 	}
-	saved := group.Saved{List: groups.List{Stay: list.Stay}, Scope: scope.Of(ctx)}
+	saved := group.Saved{List: groups.List{Stay: list.Stay, Turns: list.Turns}, Scope: scope.Of(ctx)}
 	if saved.Scope == nil {
 		var size int64
 		if saved.Scope, size, one.Rejected = g.scopes.decodeNew(list.Scope); one.Rejected != nil {
@@ -246,7 +246,8 @@ func (g *Gateway) revive(ctx context.Context, one *imported, at int64, whole boo
 // storeImported stores the values of an imported group under this gateway's view.
 func (g *Gateway) storeImported(ctx context.Context, one *imported, saved group.Saved) error {
 	// It is not one of the gateway's groups until its owner loads it.
-	revived := group.New(&group.Options{Hasher: g.groupOpts.Hasher, Overlaps: group.NewOverlaps()}, one.Key, group.NewView(nil), nil)
+	opts := &group.Options{Hasher: g.groupOpts.Hasher, Overlaps: group.NewOverlaps(), ListsTurns: g.opts.ListsTurns}
+	revived := group.New(opts, one.Key, group.NewView(nil), nil)
 	at := g.timing(one.Key, g.now())
 	revived.Load(saved, at)
 	t, ended := revived.Timestamp(at.Now, at.Every), revived.Retarget(g.view.Load(), at.Now)

@@ -95,10 +95,10 @@ func (c *Cluster) Transfer(ctx context.Context, file *groups.File) {
 	}
 }
 
-// otherGroups returns the result of Gateway.Part on each of the other keepers.
-func (c *Cluster) otherGroups(ctx context.Context, api bool) (parts []*expose.Spool, err error) {
+// otherGroups returns the result of Gateway.writePart on each of the other keepers.
+func (c *Cluster) otherGroups(ctx context.Context, listing Listing) (parts []*expose.Spool, err error) {
 	for _, r := range peers.AskAll(ctx, share.OtherIDs(c.sharing.Keepers(), c.peers.Self()), func(ctx context.Context, id placement.NodeID) (*expose.Spool, error) {
-		return c.fetchGroups(ctx, id, api)
+		return c.fetchGroups(ctx, id, listing)
 	}) {
 		if r.Value != nil {
 			parts = append(parts, r.Value)
@@ -110,7 +110,7 @@ func (c *Cluster) otherGroups(ctx context.Context, api bool) (parts []*expose.Sp
 	return parts, err
 }
 
-func (c *Cluster) fetchGroups(ctx context.Context, from placement.NodeID, api bool) (*expose.Spool, error) {
+func (c *Cluster) fetchGroups(ctx context.Context, from placement.NodeID, listing Listing) (*expose.Spool, error) {
 	ctx, cancel := forward.WhileAlive(ctx, c.peers, from, groupsTimeout)
 	defer cancel()
 	stream, err := c.peers.Open(ctx, from, groupsMethod)
@@ -118,11 +118,7 @@ func (c *Cluster) fetchGroups(ctx context.Context, from placement.NodeID, api bo
 		return nil, err
 	}
 	defer stream.Close()
-	format := byte(0)
-	if api {
-		format = 1
-	}
-	if err := errors.Join(stream.Send(append([]byte{format}, groups.EncodeScope(scope.Of(ctx))...)), stream.CloseSend()); err != nil {
+	if err := errors.Join(stream.Send(append([]byte{byte(listing)}, groups.EncodeScope(scope.Of(ctx))...)), stream.CloseSend()); err != nil {
 		return nil, err
 	}
 	part := expose.NewSpool(taker(ctx))
@@ -135,15 +131,18 @@ func (c *Cluster) serveGroups(ctx context.Context, _ rpc.Identity, stream rpc.St
 	if g == nil {
 		return forward.ErrNotAccepting
 	}
-	request, err := stream.Recv(nil) // The format, and then the user's scope, if any.
+	request, err := stream.Recv(nil) // The Listing, and then the user's scope, if any.
 	if err != nil {
 		return err
 	}
-	s, err := g.scopes.decode(request[min(1, len(request)):])
+	if len(request) == 0 {
+		return &rpc.Error{Code: rpc.Invalid, Text: "the request is empty"}
+	}
+	s, err := g.scopes.decode(request[1:])
 	if err != nil {
 		return &rpc.Error{Code: rpc.Invalid, Text: err.Error()}
 	}
 	ctx, release := g.accounted(ctx)
 	defer release()
-	return g.writePart(onBehalfOf(ctx, s), forward.Writer{Stream: stream}, len(request) > 0 && request[0] == 1)
+	return g.writePart(onBehalfOf(ctx, s), forward.Writer{Stream: stream}, Listing(request[0]))
 }

@@ -24,7 +24,7 @@ func (g *Gateway) readWithoutLoad(e *entry, r *request) (covers bool) {
 	encoded := g.opts.Lists.Get(e.Key)
 	list, err := groups.DecodeList(encoded)
 	userScope := scope.Of(r.ctx)
-	if err != nil || len(list.Ends) > 0 || !bytes.Equal(list.Scope, groups.EncodeScope(userScope)) {
+	if err != nil || len(list.Ends) > 0 || list.Turns != groups.NoTurns || !bytes.Equal(list.Scope, groups.EncodeScope(userScope)) {
 		return false // The load handles a list that is missing or damaged.
 	}
 

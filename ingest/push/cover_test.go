@@ -111,7 +111,7 @@ func TestKnownPatternDoesNotCoverAChangedList(t *testing.T) {
 		w.after(2 * time.Second)
 		require.Equal(t, 200, w.push("PUT", backup, "a 2\n"))
 		w.after(15 * time.Second)
-		require.Equal(t, `{__name__="b", instance="db1", job="backup"} 1:1 13:x`, w.show(`"b"`))
+		require.Equal(t, `{__name__="b", instance="db1", job="backup"} 1:1 3:x`, w.show(`"b"`))
 	})
 }
 

@@ -14,10 +14,13 @@
 //
 // # What a push makes of its group
 //
-//	series of the push       continue
-//	series it leaves out     end one interval later, unless they are pushed until then
-//	... once one is back     several processes share the group, and such series end after two intervals
-//	a group that is deleted  ends at once
+//	series of the push                    continue
+//	those it leaves out of its process    end at once
+//	those it leaves out of other pushes   end one interval later, unless they are pushed until then
+//	... once one is back                  several processes share the group, and such series end after two intervals
+//	a group that is deleted               ends at once
+//
+// Pushes are of one process if they have a series in common. A push is refused if it would add a series of another group.
 //
 // PUT leaves out all others, POST those of the metrics that it has. A series ends with a stale marker; a value under the same timestamp beats it.
 //
@@ -44,15 +47,16 @@
 // Any node may accept a push or a DELETE while owners change, so what a node has in memory may be outdated. Run repeats and
 // ends nothing before Options.Confirm has confirmed the node's groups. If another node may have changed them, a new epoch begins, in
 // which all groups are outdated until they are loaded or covered, as after a restart. So is a group whose push has missed its quorum.
-// A node replaces only a list that it has read (save.go).
+// A node replaces only a list that it has read (save.go). Groups of different owners that have the same series agree on which of
+// them repeats it (contests.go).
 //
 // # Labels
 //
 // Series are stored as a Prometheus would store them that scrapes the push port. If the configuration has such a job, its target's labels and its
 // relabeling apply (group.View). PortTarget finds that job, and saves its target with the lists so that it applies on all nodes and after restarts.
 //
-// GET /metrics of the push port shows scrapers the timestamps under which samples are stored. So a Prometheus that scrapes it, and
-// writes the same labels back here, changes nothing.
+// GET /metrics of the push port shows the timestamps under which samples are stored only on request. A Prometheus that asks for them,
+// and writes the same labels back here, changes nothing.
 //
 // # Users with a scope
 //

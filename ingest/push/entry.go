@@ -27,6 +27,9 @@ type entry struct {
 	busySince int64
 	// unreadableSince is when its values first failed to load. It is zero once they have loaded.
 	unreadableSince time.Time
+	// contests are its series in other groups, as of a groups.Rivals.Revision.
+	contests         map[groups.Group]group.Contest
+	contestsRevision uint64
 
 	created int64
 	queue   queue
@@ -152,5 +155,6 @@ func (g *Gateway) drop(e *entry) {
 	if e.State() != group.Gone && e.queue.close() {
 		e.Close()
 		delete(g.mu.groups, e.Key)
+		delete(g.mu.contested, e)
 	}
 }

@@ -1,6 +1,7 @@
 package push
 
 import (
+	"bytes"
 	"context"
 
 	"github.com/barograph-db/barograph/ingest/push/groups"
@@ -52,7 +53,7 @@ func (g *Gateway) PackedGroups() (n int) {
 
 // WithOtherNodes returns the options of a node whose peers have these texts.
 func (o Options) WithOtherNodes(texts ...string) Options {
-	o.otherParts = func(ctx context.Context, _ bool) (parts []*expose.Spool, _ error) {
+	o.otherParts = func(ctx context.Context, _ Listing) (parts []*expose.Spool, _ error) {
 		for _, text := range texts {
 			part := expose.NewSpool(taker(ctx))
 			if _, err := part.Write([]byte(text)); err != nil {
@@ -63,4 +64,11 @@ func (o Options) WithOtherNodes(texts ...string) Options {
 		return parts, nil
 	}
 	return o
+}
+
+// Part returns what this node sends to another for a listing.
+func (g *Gateway) Part(ctx context.Context, listing Listing) ([]byte, error) {
+	var part bytes.Buffer
+	err := g.writePart(ctx, &part, listing)
+	return part.Bytes(), err
 }

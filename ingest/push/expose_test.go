@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -89,7 +90,7 @@ func TestGroupsOfDifferentTypes(t *testing.T) {
 	inWorld(t, Settings{}, func(w *world) {
 		require.Equal(t, 200, w.push("PUT", "/metrics/job/1", "# TYPE a gauge\na 1\n# TYPE b gauge\nb 1\n"))
 		require.Equal(t, 200, w.push("PUT", "/metrics/job/2", "# TYPE a counter\na 2\n# TYPE b histogram\nb_bucket{le=\"1\"} 1\nb_bucket{le=\"+Inf\"} 1\nb_sum 1\nb_count 1\n"))
-		text, err := w.Part(w.t.Context(), false)
+		text, err := w.Part(w.t.Context(), TextListing)
 		require.NoError(t, err)
 		require.NotContains(t, string(text), "# TYPE a")
 		require.Contains(t, string(text), `a{instance="",job="2"} 2 `)
@@ -97,7 +98,7 @@ func TestGroupsOfDifferentTypes(t *testing.T) {
 		families, err := parser.TextToMetricFamilies(strings.NewReader(string(text)))
 		require.NoError(t, err)
 		require.Len(t, families["a"].GetMetric(), 2)
-		_, err = w.Part(w.t.Context(), true)
+		_, err = w.Part(w.t.Context(), JSONListing)
 		require.NoError(t, err)
 	})
 }
@@ -113,14 +114,16 @@ func get(handler http.HandlerFunc, method string, header ...string) *httptest.Re
 	return answer
 }
 
-func TestOnlyScrapersGetTimestamps(t *testing.T) {
+func TestTimestampsAreShownOnRequest(t *testing.T) {
 	inWorld(t, Settings{}, func(w *world) {
 		require.Equal(t, 200, w.push("PUT", "/metrics/job/j", "a 1\n"))
 		const line = `a{instance="",job="j"} 1`
 		require.Contains(t, get(w.Metrics, "GET").Body.String(), line+"\n")
+		require.Contains(t, get(w.Metrics, "GET", "X-Prometheus-Scrape-Timeout-Seconds", "10").Body.String(), line+"\n")
 		require.Contains(t, w.scrape(nil), fmt.Sprintf("%s %d\n", line, w.begin.UnixMilli()))
+		require.HTTPStatusCode(t, w.Metrics, "GET", "/metrics", url.Values{"timestamps": {"yes"}}, 400)
 
-		part, err := w.Part(t.Context(), false)
+		part, err := w.Part(t.Context(), TextListing)
 		require.NoError(t, err)
 		require.Equal(t, w.scrape(nil), string(part))
 		require.Empty(t, get(w.Metrics, "HEAD").Body.String())

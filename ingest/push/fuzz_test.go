@@ -35,7 +35,7 @@ func FuzzCalls(f *testing.F) {
 				require.NoError(w.t, s.Send(second))
 				_, _ = s.Recv(nil) // The handler runs now, and may reject the messages.
 			}
-			text, err := w.Part(w.t.Context(), true)
+			text, err := w.Part(w.t.Context(), JSONListing)
 			require.NoError(w.t, err)
 			require.Contains(w.t, string(text), "kept")
 		})

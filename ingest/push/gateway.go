@@ -35,6 +35,8 @@ type Gateway struct {
 	mu struct {
 		sync.RWMutex
 		groups map[groups.Group]*entry
+		// contested are the groups that share series with groups of other nodes.
+		contested map[*entry]contestReport
 	}
 	// epoch advances whenever another node may have changed groups. A group of an earlier epoch is outdated.
 	epoch atomic.Uint64
@@ -50,9 +52,11 @@ func New(opts Options, s Settings) (*Gateway, error) {
 	opts.ensureDefaults()
 	opts.Appender = ingest.Accepted(opts.Appender) // A group checks the histograms of a push, and then repeats them.
 	g := &Gateway{opts: opts, batcher: batcher{appender: opts.Appender}}
-	g.groupOpts = group.Options{Hasher: ingest.NewHasher(), Overlaps: group.NewOverlaps()}
+	g.groupOpts = group.Options{
+		Hasher: ingest.NewHasher(), Overlaps: group.NewOverlaps(), Lists: opts.Lists, ListsTurns: opts.ListsTurns, MarkPuts: opts.MarkPuts,
+	}
 	g.scopes.limits, g.failures.turn = opts.RegexLimits, make(turn, 1)
-	g.mu.groups = map[groups.Group]*entry{}
+	g.mu.groups, g.mu.contested = map[groups.Group]*entry{}, map[*entry]contestReport{}
 	g.agenda.at, g.agenda.woken = map[*entry]int64{}, make(chan struct{}, 1)
 	g.metrics = newMetrics(opts.Registerer, g)
 	g.view.Store(group.NewView(nil))
@@ -94,11 +98,6 @@ func (g *Gateway) changeView(change func(*group.View) *group.View) {
 		}
 	}
 }
-
-// Overlaps returns the number of series that are in more than one of this node's groups, and describes one of them:
-//
-//	{__name__="files", disk="a", job="backup"} is in the groups {job="backup"} and {disk="a", job="backup"}
-func (g *Gateway) Overlaps() (n int, example string) { return g.groupOpts.Overlaps.Describe() }
 
 func (g *Gateway) mine(hash uint64) (mine, agreed bool) {
 	if g.opts.Mine == nil {

@@ -142,7 +142,11 @@ func (j *jobs) text(n int) string {
 	for i, name := range []string{"a", "b", "dropped", "d"} {
 		if has>>i&1 == 1 {
 			fmt.Fprintf(&b, "# HELP %s Of %d.\n# TYPE %s %s\n", name, i, name, []string{"gauge", "counter"}[i%2])
-			fmt.Fprintf(&b, "%s{host=\"%d\"} %d\n%s{host=\"all\"} %d\n", name, n, j.IntN(100), name, j.IntN(100))
+			common := "all"
+			if n == 1 { // It mostly looks like another process than job 0.
+				common = "one"
+			}
+			fmt.Fprintf(&b, "%s{host=\"%d\"} %d\n%s{host=%q} %d\n", name, n, j.IntN(100), name, common, j.IntN(100))
 		}
 	}
 	if has>>4&1 == 1 { // The sum and the last bucket are missing.

@@ -1,7 +1,7 @@
 package push
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"io"
 	"net/http"
@@ -21,16 +21,38 @@ import (
 // scrapeTimeoutHeader is sent by Prometheus and the scrapers that imitate it.
 const scrapeTimeoutHeader = "X-Prometheus-Scrape-Timeout-Seconds"
 
-// Metrics answers GET /metrics of the push port with what was pushed. Only scrapers get the timestamps under which that is stored,
-// since scripts that were written for a Pushgateway take the last field of a line for its value.
+// Listing is a kind of response that shows all groups. Nodes send it to each other as a byte.
+type Listing byte
+
+const (
+	// TextListing is GET /metrics of the push port.
+	TextListing Listing = iota
+	// JSONListing is GET /api/v1/metrics.
+	JSONListing
+	// ScrapeListing is GET /metrics with all series that queries find. A scraper ends those that it misses even once, so it would
+	// get gaps until a group is known to be shared. Release 0.8.0 answers it like TextListing.
+	ScrapeListing
+)
+
+// Metrics answers GET /metrics of the push port with what was pushed. With the parameter timestamps=true, it shows the timestamps
+// under which that is stored.
 func (g *Gateway) Metrics(w http.ResponseWriter, r *http.Request) {
-	timestamps := r.Header.Get(scrapeTimeoutHeader) != ""
+	timestamps, err := strconv.ParseBool(cmp.Or(r.URL.Query().Get("timestamps"), "false"))
+	if err != nil {
+		http.Error(w, "the parameter timestamps must be true or false", http.StatusBadRequest)
+		return
+	}
+	listing := TextListing
+	if r.Header.Get(scrapeTimeoutHeader) != "" {
+		listing = ScrapeListing
+	}
+
 	g.serveListing(w, r, "text/plain; version=0.0.4; charset=utf-8", func(ctx context.Context) (func(io.Writer) error, error) {
-		others, err := g.opts.otherParts(ctx, false)
+		others, err := g.opts.otherParts(ctx, listing)
 		if err != nil {
 			return nil, err
 		}
-		text, err := g.text(ctx, others)
+		text, err := g.text(ctx, listing, others)
 		return func(w io.Writer) error { return text.Write(w, timestamps) }, err
 	})
 }
@@ -38,7 +60,7 @@ func (g *Gateway) Metrics(w http.ResponseWriter, r *http.Request) {
 // API answers GET /api/v1/metrics of the push port.
 func (g *Gateway) API(w http.ResponseWriter, r *http.Request) {
 	g.serveListing(w, r, "application/json", func(ctx context.Context) (func(io.Writer) error, error) {
-		others, err := g.opts.otherParts(ctx, true)
+		others, err := g.opts.otherParts(ctx, JSONListing)
 		if err != nil {
 			return nil, err
 		}
@@ -99,22 +121,16 @@ func writeGzip(w io.Writer, write func(io.Writer) error) error {
 	return compressor.Close()
 }
 
-// Part is what GET /metrics of the push port shows of this node's groups, with timestamps, or with api GET /api/v1/metrics.
-func (g *Gateway) Part(ctx context.Context, api bool) ([]byte, error) {
-	var part bytes.Buffer
-	err := g.writePart(ctx, &part, api)
-	return part.Bytes(), err
-}
-
-func (g *Gateway) writePart(ctx context.Context, w io.Writer, api bool) error {
-	if api {
+// writePart writes what a listing shows of this node's groups, with timestamps.
+func (g *Gateway) writePart(ctx context.Context, w io.Writer, listing Listing) error {
+	if listing == JSONListing {
 		list, err := g.list(ctx, nil)
 		if err == nil {
 			_, err = io.Copy(w, list.Reader())
 		}
 		return err
 	}
-	text, err := g.text(ctx, nil)
+	text, err := g.text(ctx, listing, nil)
 	if err != nil {
 		return err
 	}
@@ -122,14 +138,14 @@ func (g *Gateway) writePart(ctx context.Context, w io.Writer, api bool) error {
 }
 
 // text collects the parts of other nodes and this node's groups, in the text format.
-func (g *Gateway) text(ctx context.Context, others []*expose.Spool) (*expose.Text, error) {
+func (g *Gateway) text(ctx context.Context, listing Listing, others []*expose.Spool) (*expose.Text, error) {
 	text := expose.NewText(taker(ctx))
 	for _, part := range others {
 		if err := text.AddPart(part.Reader()); err != nil {
 			return nil, err
 		}
 	}
-	if err := g.eachSnapshot(ctx, text.AddGroup); err != nil {
+	if err := g.eachSnapshot(ctx, listing, text.AddGroup); err != nil {
 		return nil, err
 	}
 	return text, text.Close()
@@ -143,15 +159,15 @@ func (g *Gateway) list(ctx context.Context, others []*expose.Spool) (*expose.Lis
 			return nil, err
 		}
 	}
-	return list, g.eachSnapshot(ctx, list.AddGroup)
+	return list, g.eachSnapshot(ctx, JSONListing, list.AddGroup)
 }
 
 // eachSnapshot calls add for all groups in the scope of the context, in their order.
-func (g *Gateway) eachSnapshot(ctx context.Context, add func(*group.Snapshot) error) error {
+func (g *Gateway) eachSnapshot(ctx context.Context, listing Listing, add func(*group.Snapshot) error) error {
 	keys := g.keys(scope.Of(ctx))
 	slices.Sort(keys)
 	for _, key := range keys {
-		snapshot, err := g.snapshot(ctx, key)
+		snapshot, err := g.snapshot(ctx, key, listing)
 		if snapshot != nil {
 			err = add(snapshot)
 		}
@@ -163,7 +179,7 @@ func (g *Gateway) eachSnapshot(ctx context.Context, add func(*group.Snapshot) er
 }
 
 // snapshot returns what a group has, or nil if it is gone, empty, or not in the scope of the context.
-func (g *Gateway) snapshot(ctx context.Context, key groups.Group) (*group.Snapshot, error) {
+func (g *Gateway) snapshot(ctx context.Context, key groups.Group, listing Listing) (*group.Snapshot, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
@@ -175,7 +191,7 @@ func (g *Gateway) snapshot(ctx context.Context, key groups.Group) (*group.Snapsh
 	if e.Empty() || !e.Within(scope.Of(ctx)) {
 		return nil, nil
 	}
-	return e.Snapshot(), nil
+	return e.Snapshot(listing == ScrapeListing), nil
 }
 
 // respond answers with data as the API of a Pushgateway does.

@@ -59,7 +59,10 @@ func (g *Gateway) refresh(ctx context.Context, e *entry) error {
 		e.Load(saved, g.timing(e.Key, g.now()))
 		e.listSum = lists.Checksum(list)
 	}
-	if err := e.SetView(g.view.Load(), e.Timestamp(g.now(), g.every())); err != nil {
+
+	// A node of a cluster may have no target only because it has yet to learn it from another.
+	view := g.view.Load()
+	if err := e.SetView(view, e.Timestamp(g.now(), g.every()), view.HasTarget() || !g.clustered()); err != nil {
 		g.opts.Logger.Warn("Pushed series can't be stored as the job that scrapes them has it", "group", e.Key, "err", err)
 	}
 	return nil

@@ -49,8 +49,12 @@ type Options struct {
 	// Paused reports whether stored values are being corrected, during which no group is repeated or ended. Groups and lists
 	// are reloaded when the revision has changed. It may be nil.
 	Paused func() (paused bool, revision uint64)
-	// otherParts returns what Part does on the other nodes, compressed. By default there are none.
-	otherParts func(ctx context.Context, api bool) ([]*expose.Spool, error)
+	// ListsTurns reports whether all nodes can read lists with groups.Turns. By default they can.
+	ListsTurns func() bool
+	// MarkPuts is set at an active site. See groups.MarksPut.
+	MarkPuts bool
+	// otherParts returns what writePart writes on the other nodes, compressed. By default there are none.
+	otherParts func(context.Context, Listing) ([]*expose.Spool, error)
 	// RegexLimits apply to the scopes of groups, which may come from a catalog.
 	RegexLimits series.RegexLimits
 	// Account opens the account for a response that lists groups, or for the scopes of an import. By default there is no limit.
@@ -70,8 +74,11 @@ func (o *Options) ensureDefaults() {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
+	if o.ListsTurns == nil {
+		o.ListsTurns = func() bool { return true }
+	}
 	if o.otherParts == nil {
-		o.otherParts = func(context.Context, bool) ([]*expose.Spool, error) { return nil, nil }
+		o.otherParts = func(context.Context, Listing) ([]*expose.Spool, error) { return nil, nil }
 	}
 }
 

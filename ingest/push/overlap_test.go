@@ -1,14 +1,17 @@
 package push_test
 
 import (
+	"context"
 	"errors"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	. "github.com/barograph-db/barograph/ingest/push"
+	"github.com/barograph-db/barograph/ingest/push/groups"
 )
 
 // Two groups that can push the same series.
@@ -34,6 +37,96 @@ func (w *world) continues(name string) bool {
 	return after != before && !strings.HasSuffix(after, ":x")
 }
 
+func TestSeriesOfAnotherGroupIsRefused(t *testing.T) {
+	const wide = "files{disk=\"a\"} 100\nother 1\n"
+	for name, c := range map[string]struct{ first, firstText, second, secondText, other string }{
+		"a label moves into the URL":  {wideGroup, wide, narrowGroup, "files 105\n", `{job="backup"}`},
+		"a label moves into the body": {narrowGroup, "files 100\n", wideGroup, wide, `{disk="a", job="backup"}`},
+		"both have another label":     {narrowGroup, "files{host=\"h\"} 100\n", wideGroup + "/host/h", "files{disk=\"a\"} 105\n", `{disk="a", job="backup"}`},
+		"a label is empty":            {wideGroup + "/disk@base64/=", "files 100\n", wideGroup, "files 105\n", `{disk="", job="backup"}`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, Settings{Interval: 10 * time.Second}, func(w *world) {
+				require.Equal(t, 200, w.push("PUT", c.first, c.firstText))
+				for _, method := range []string{"PUT", "PUT", "POST"} {
+					status, text := w.ask(method, c.second, c.secondText)
+					require.Equal(t, 400, status)
+					require.Contains(t, text, "is in the group "+c.other)
+					w.after(time.Second)
+					if method == "PUT" {
+						w.restart()
+					}
+				}
+				w.after(time.Minute)
+				require.Equal(t, "100", w.runs("files"))
+				require.Equal(t, 200, w.push("POST", c.second, "unrelated 1\n"))
+
+				require.Equal(t, 202, w.push("DELETE", c.first, ""))
+				w.after(time.Second)
+				require.Equal(t, 200, w.push("PUT", c.second, c.secondText))
+				w.after(time.Minute)
+				require.Contains(t, w.runs("files"), "100 x 10")
+				require.True(t, w.continues("files"))
+			})
+		})
+	}
+}
+
+// A series that is about to end may move to another group, and can't return then.
+func TestSeriesThatWasLeftOutMoves(t *testing.T) {
+	inWorld(t, Settings{Interval: 10 * time.Second}, func(w *world) {
+		require.Equal(t, 200, w.push("PUT", wideGroup, "files{disk=\"a\"} 100\n"))
+		require.Equal(t, 200, w.push("PUT", wideGroup, "other 1\n"))
+		w.after(time.Second)
+		require.Equal(t, 200, w.push("PUT", narrowGroup, "files 105\n"))
+		require.Equal(t, 400, w.push("PUT", wideGroup, "files{disk=\"a\"} 100\n"))
+		w.after(time.Minute)
+		require.Equal(t, "100 105", w.runs("files"))
+	})
+}
+
+// If the groups have different owners, only the one with the newer push repeats the series, and it outlasts the other.
+func TestASeriesInGroupsOfTwoNodes(t *testing.T) {
+	inWorld(t, Settings{Interval: 10 * time.Second}, func(w *world) {
+		wide := groups.Of(map[string]string{"job": "backup"}).Hash()
+		opts := w.options
+		opts.Registerer, opts.Mine = nil, func(hash uint64) (bool, bool) { return hash != wide, true }
+		w.options.Mine = func(hash uint64) (bool, bool) { return hash == wide, true }
+		w.restart()
+		opts.Lists = w.options.Lists
+		first := w.Gateway
+		second, err := New(opts, w.settings)
+		require.NoError(t, err)
+		ctx, stop := context.WithCancel(w.t.Context())
+		defer stop()
+		go func() { assert.NoError(t, second.Run(ctx)) }()
+
+		push := func(owner *Gateway, path, text string) {
+			w.Gateway = owner
+			require.Equal(t, 200, w.pushUnnoticed(path, text))
+			w.after(35 * time.Second)
+		}
+		push(first, wideGroup, "files{disk=\"a\"} 100\nother 1\n")
+		push(second, narrowGroup, "files 105\n")
+		push(first, wideGroup, "files{disk=\"a\"} 110\nother 1\n")
+		push(second, narrowGroup, "files 115\n")
+		require.Equal(t, "100 105 110 115", w.runs("files"))
+		require.True(t, w.continues("other"))
+		n, example := first.Overlaps()
+		require.Equal(t, 1, n)
+		require.Equal(t, `{__name__="files", disk="a", job="backup"} is in the groups {job="backup"} and {disk="a", job="backup"}`, example)
+
+		w.Gateway = first
+		require.Equal(t, 202, w.push("DELETE", wideGroup, ""))
+		require.True(t, w.continues("files"))
+		require.Equal(t, "100 105 110 115", w.runs("files"))
+		for _, owner := range []*Gateway{first, second} {
+			n, _ = owner.Overlaps()
+			require.Zero(t, n)
+		}
+	})
+}
+
 func TestASeriesInTwoGroups(t *testing.T) {
 	inWorld(t, Settings{Interval: 10 * time.Second}, func(w *world) {
 		push := func(method, path, text string) {
@@ -42,7 +135,8 @@ func TestASeriesInTwoGroups(t *testing.T) {
 			w.after(35 * time.Second)
 		}
 		push("PUT", wideGroup, "files{disk=\"a\"} 100\nother 1\n")
-		push("PUT", narrowGroup, "files 105\n")
+		require.Equal(t, 200, w.pushUnnoticed(narrowGroup, "files 105\n"))
+		w.after(35 * time.Second)
 		require.Equal(t, "100 105", w.runs("files"))
 		require.True(t, w.continues("files"))
 		require.True(t, w.continues("other"), "the older group keeps its other series")
@@ -91,7 +185,7 @@ func TestASeriesLeavesOneOfTwoGroups(t *testing.T) {
 			inWorld(t, Settings{Interval: 10 * time.Second}, func(w *world) {
 				require.Equal(t, 200, w.push("PUT", wideGroup, "files{disk=\"a\"} 100\n"))
 				w.after(time.Second)
-				require.Equal(t, 200, w.push("PUT", narrowGroup, "files 105\n"))
+				require.Equal(t, 200, w.pushUnnoticed(narrowGroup, "files 105\n"))
 				w.after(time.Second)
 				leave(w)
 				w.after(35 * time.Second)

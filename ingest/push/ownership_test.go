@@ -152,7 +152,7 @@ func TestNewLabelsSurviveAReload(t *testing.T) {
 		require.Equal(t, 200, w.push("PUT", backup, "a 1\n"))
 		w.after(time.Second)
 		w.See(target(t, "[{job_name: gateway, honor_labels: true, static_configs: [{targets: ['gateway:9091'], labels: {env: prod}}]}]"))
-		_, err := w.Part(w.t.Context(), false) // This applies the new labels in memory.
+		_, err := w.Part(w.t.Context(), TextListing) // This applies the new labels in memory.
 		require.NoError(t, err)
 		o.reload.Store(true)
 		w.after(2 * time.Second)

@@ -117,7 +117,15 @@ func (g *Gateway) read(e *entry, r *request, first bool) error {
 	if err := e.Enter(scope.Of(r.ctx)); err != nil {
 		return err
 	}
-	return classify(e.Read(r.push))
+
+	err := e.Read(r.push)
+	if errors.Is(err, group.ErrInOtherGroup) && g.opts.catchUp != nil { // Another node may just have deleted that group.
+		if err := g.catchUp(r.ctx); err != nil {
+			return &ingest.Error{Reason: ingest.StoreUnavailable, Err: err}
+		}
+		err = e.Read(r.push)
+	}
+	return classify(err)
 }
 
 // invalidBody is the error of a body that can't be parsed, or is inconsistent.

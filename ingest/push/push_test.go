@@ -55,9 +55,9 @@ func TestWhatAPushLeavesOutEnds(t *testing.T) {
 		require.Equal(t, 200, w.push("PUT", backup, "b{x=\"1\"} 3\n"))
 		w.after(10 * time.Second)
 		require.Equal(t, strings.TrimSpace(`
-{__name__="a", instance="db1", job="backup"} 0:1 12:x
+{__name__="a", instance="db1", job="backup"} 0:1 2:x
 {__name__="b", instance="db1", job="backup", x="1"} 0:1 1:2 2:3
-{__name__="b", instance="db1", job="backup", x="2"} 0:1 11:x`), w.show(`"a"`, `"b"`))
+{__name__="b", instance="db1", job="backup", x="2"} 0:1 1:x`), w.show(`"a"`, `"b"`))
 	})
 }
 
@@ -109,14 +109,14 @@ func TestDelete(t *testing.T) {
 
 func TestARestartGoesOn(t *testing.T) {
 	inWorld(t, Settings{Interval: 10 * time.Second}, func(w *world) {
-		require.Equal(t, 200, w.push("PUT", backup, "# TYPE a counter\na 1\nb 1\n"))
+		require.Equal(t, 200, w.push("PUT", backup, "b 1\n"))
 		w.after(time.Second)
 		require.Equal(t, 200, w.push("PUT", backup, "# TYPE a counter\na 2\n"))
 		w.restart()
 		w.after(29 * time.Second)
 		seconds := w.begin.Unix()
 		require.Equal(t, strings.TrimSpace(fmt.Sprintf(`
-{__name__="a", instance="db1", job="backup"} 0:1 1:2 12.137:2 22.137:2
+{__name__="a", instance="db1", job="backup"} 1:2 12.137:2 22.137:2
 {__name__="b", instance="db1", job="backup"} 0:1 12.2:x
 {__name__="push_time_seconds", instance="db1", job="backup"} 0:%g 1:%g 12.137:%[2]g 22.137:%[2]g`, float64(seconds), float64(seconds+1))),
 			w.show(`"a"`, `"b"`, `"push_time_seconds"`))
@@ -195,7 +195,7 @@ func TestPushesThatAreAlike(t *testing.T) {
 		}
 		require.Equal(t, 200, w.push("PUT", backup, "a 7\n"))
 		w.after(11 * time.Second)
-		require.Equal(t, `{__name__="b", instance="db1", job="backup"} 0:0 1:2 2:4 3:6 4:8 5:10 22.137:10 25:0 26:1 27:2 38:x`, w.show(`"b"`))
+		require.Equal(t, `{__name__="b", instance="db1", job="backup"} 0:0 1:2 2:4 3:6 4:8 5:10 22.137:10 25:0 26:1 27:2 28:x`, w.show(`"b"`))
 	})
 }
 

@@ -170,6 +170,11 @@ func (g *Gateway) prepare(ctx context.Context, e *entry, now int64) (retryAt int
 		g.retryLogger().Warn("Could not read the series of a pushed group; retrying", "group", e.Key, "err", err)
 		return now + group.RetryAfter
 	}
+	if g.clustered() {
+		if err := g.settleContests(ctx, e); err != nil { // The last decision stands.
+			g.retryLogger().Warn("Could not find out which of two groups has the newer push of a series", "group", e.Key, "err", err)
+		}
+	}
 	return 0
 }
 

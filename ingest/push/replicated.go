@@ -15,10 +15,13 @@ import (
 type replicatedLists struct {
 	state *lists.State
 	lists *lists.Lists
+	index *groups.Index
 }
 
 func newReplicatedLists(p peers.Peers, state *lists.State) replicatedLists {
-	return replicatedLists{state, lists.New(lists.Options{
+	index := new(groups.Index)
+	state.Observe(func(group string, had, has bool) { index.Update(groups.Group(group), had, has) })
+	return replicatedLists{state: state, index: index, lists: lists.New(lists.Options{
 		Propose: func(ctx context.Context, command []byte) ([]byte, error) {
 			return p.Propose(ctx, lists.StateName, command)
 		},
@@ -56,6 +59,9 @@ func (l replicatedLists) Bytes() int {
 	_, bytes, _ := l.state.Size()
 	return bytes
 }
+
+// Index implements groups.Lists.
+func (l replicatedLists) Index() *groups.Index { return l.index }
 
 // All implements groups.Lists.
 func (l replicatedLists) All() iter.Seq2[groups.Group, []byte] {

@@ -35,7 +35,7 @@ func (w *world) as(u *scope.User, status int, method, path, text string) string 
 
 // shownTo returns both listings of the push port.
 func (w *world) shownTo(u *scope.User) (text string) {
-	for _, api := range []bool{false, true} {
+	for _, api := range []Listing{TextListing, JSONListing} {
 		part, err := w.Part(scope.WithUser(w.t.Context(), u), api)
 		require.NoError(w.t, err)
 		text += string(part)

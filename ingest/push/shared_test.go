@@ -4,12 +4,14 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	. "github.com/barograph-db/barograph/ingest/push"
+	"github.com/barograph-db/barograph/ingest/push/groups"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
@@ -127,16 +129,75 @@ func TestSlowProcessesShareAGroup(t *testing.T) {
 	})
 }
 
-// A single process whose series comes and goes makes its group shared, but nobody takes turns with it.
-func TestSeriesThatCameAndWentEndsAfterARestart(t *testing.T) {
+// A process that interrupts another once makes their group shared, but they do not take turns.
+func TestInterruptingProcessEndsAfterARestart(t *testing.T) {
 	inWorld(t, Settings{Interval: 10 * time.Second}, func(w *world) {
-		for range 3 {
-			require.Equal(t, 200, w.push("PUT", backup, "ok 1\nfailed 1\n"))
-			require.Equal(t, 200, w.push("PUT", backup, "ok 1\n"))
+		for _, text := range []string{"ok 1\n", "failed 1\n", "ok 1\n"} {
+			require.Equal(t, 200, w.push("PUT", backup, text))
 		}
 		w.restart()
 		w.after(time.Minute)
 		require.Equal(t, "1 x", w.runs("failed"))
 		require.True(t, w.continues("ok"))
+	})
+}
+
+// A restart does not revive the processes that have stopped just before it. Only what the last push has not left out continues.
+func TestStoppedProcessesEndAfterARestart(t *testing.T) {
+	for method, want := range map[string][]string{"PUT": {`heap{tm="2"}`}, "POST": {`heap{tm="2"}`, "jobs"}} {
+		inWorld(t, Settings{Interval: 10 * time.Second}, func(w *world) {
+			for range 2 {
+				for _, text := range []string{"jobs 1\n", process(0, 1), process(1, 1), process(2, 1)} {
+					require.Equal(t, 200, w.push(method, sharedGroup, text))
+					w.after(time.Second)
+				}
+			}
+			for range 2 {
+				w.restart()
+				w.after(time.Minute)
+				require.Equal(t, want, w.current(), method)
+			}
+		})
+	}
+}
+
+// The previous release can read all lists until the upgrade is finalized, and no restart causes a gap in a shared group.
+func TestListsOfSharedGroupsWaitForFinalization(t *testing.T) {
+	inWorld(t, Settings{Interval: 10 * time.Second}, func(w *world) {
+		var finalized atomic.Bool
+		w.options.ListsTurns = finalized.Load
+		w.restart()
+		versionAfterRound := func() byte {
+			for id := range 3 {
+				require.Equal(t, 200, w.push("PUT", sharedGroup, process(id, 1)))
+				w.after(time.Second)
+			}
+			return w.file.Get(groups.Of(map[string]string{"job": "flink"}))[0]
+		}
+		for range 3 {
+			require.EqualValues(t, 1, versionAfterRound())
+		}
+
+		// The first restart repeats the series of all processes together, so the second can't tell them apart.
+		w.restart()
+		w.after(20 * time.Second)
+		w.restart()
+		for range 2 {
+			require.EqualValues(t, 1, versionAfterRound())
+		}
+		finalized.Store(true)
+		require.EqualValues(t, 3, versionAfterRound())
+		require.NotContains(t, w.show(`"heap"`), ":x")
+	})
+}
+
+// A scraper gets the series of all processes from their first push on. Others see a PUT replace them, until they come back.
+func TestScraperOfANewSharedGroup(t *testing.T) {
+	inWorld(t, Settings{}, func(w *world) {
+		for id := range 3 {
+			require.Equal(t, 200, w.push("PUT", sharedGroup, process(id, 1)))
+			require.Equal(t, id+1, strings.Count(w.scrape(nil), "heap{"))
+			require.Equal(t, 1, strings.Count(get(w.Metrics, "GET").Body.String(), "heap{"))
+		}
 	})
 }

@@ -28,7 +28,7 @@ func TestTextsAsPeopleWriteThem(t *testing.T) {
 				code, answer := w.ask("PUT", backup, text)
 				require.Equal(t, 200, code, "%q: %s", text, answer)
 			}
-			exposed, err := w.Part(t.Context(), false)
+			exposed, err := w.Part(t.Context(), TextListing)
 			require.NoError(t, err)
 			stored = w.show() + string(exposed) + w.kinds["a"] + w.kinds["h"]
 		})

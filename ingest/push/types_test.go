@@ -23,7 +23,7 @@ const (
 // listed returns the types of the families that the API lists for the only group, each with its value or count.
 func (w *world) listed() map[string]string {
 	w.t.Helper()
-	text, err := w.Part(w.t.Context(), true)
+	text, err := w.Part(w.t.Context(), JSONListing)
 	require.NoError(w.t, err)
 	var groups []map[string]json.RawMessage
 	require.NoError(w.t, json.Unmarshal(text, &groups))

@@ -60,6 +60,7 @@ type world struct {
 	refuses string // name of a metric that is rejected
 	takes   time.Duration
 	loses   error // error of changes to lists
+	hides   bool  // the index of the lists
 	appends int
 	puts    int                          // of lists
 	selects []string                     // their labels
@@ -126,6 +127,27 @@ func (l listsOf) Put(ctx context.Context, g groups.Group, list []byte) error {
 		return err
 	}
 	return l.File.Put(ctx, g, list)
+}
+
+func (l listsOf) Index() *groups.Index {
+	l.w.mu.Lock()
+	defer l.w.mu.Unlock()
+	if l.w.hides {
+		return new(groups.Index)
+	}
+	return l.File.Index()
+}
+
+// pushUnnoticed sends a PUT that does not find the other groups with its series, as in a race or in release 0.8.0.
+func (w *world) pushUnnoticed(path, text string) int {
+	hide := func(hides bool) {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.hides = hides
+	}
+	hide(true)
+	defer hide(false)
+	return w.push("PUT", path, text)
 }
 
 // Append implements ingest.Appender as storage does: a value beats a stale marker.
@@ -235,9 +257,9 @@ func (w *world) ask(method, path, text string, header ...string) (int, string) {
 	return answer.Code, answer.Body.String()
 }
 
-// scrape returns what GET /metrics shows to a scraper of a user.
+// scrape returns what GET /metrics shows to a scraper of a user that asks for timestamps.
 func (w *world) scrape(u *scope.User) string {
-	r := httptest.NewRequestWithContext(scope.WithUser(w.t.Context(), u), "GET", "/metrics", nil)
+	r := httptest.NewRequestWithContext(scope.WithUser(w.t.Context(), u), "GET", "/metrics?timestamps=true", nil)
 	r.Header.Set("X-Prometheus-Scrape-Timeout-Seconds", "10")
 	answer := httptest.NewRecorder()
 	w.Metrics(answer, r)
@@ -290,6 +312,23 @@ func (w *world) show(texts ...string) string {
 	}
 	slices.Sort(lines)
 	return strings.Join(lines, "\n")
+}
+
+// current returns the series whose newest sample is a value, sorted, without the label job and the series that every group has.
+func (w *world) current() (all []string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for key, samples := range w.samples {
+		times := sortedTimes(samples)
+		ls, err := parseLabels(key)
+		require.NoError(w.t, err)
+		name := ls.Get("__name__")
+		if name != pushTime && name != failureTime && !value.IsStaleNaN(samples[times[len(times)-1]]) {
+			all = append(all, name+strings.TrimSuffix(labels.NewBuilder(ls).Del("__name__", "job").Labels().String(), "{}"))
+		}
+	}
+	slices.Sort(all)
+	return all
 }
 
 func sortedTimes(m map[int64]float64) []int64 {

@@ -25,6 +25,7 @@ const spreadGroups = 40
 type pushedRegion struct {
 	*region
 	configFile string
+	ports      []string // the push port of each node
 }
 
 // Pushed groups, including a shared one, survive an upgrade and its rollback, whichever release has written their lists. While the
@@ -59,6 +60,10 @@ func newPushedRegion(t *testing.T, size int, program string) *pushedRegion {
 		r.args, r.join = nil, nil
 		r.nodes = []*regionNode{{name: "standalone", web: loopback.Address()}}
 	}
+	for _, n := range r.nodes {
+		port := loopback.Address()
+		r.ports, n.args = append(r.ports, port), append(n.args, "--push.listen-address="+port)
+	}
 	r.program = program
 	r.args = append(r.args, "--config.file="+r.configFile, "--web.enable-lifecycle")
 	r.writeInterval("1s")
@@ -69,6 +74,15 @@ func newPushedRegion(t *testing.T, size int, program string) *pushedRegion {
 // writeInterval sets barograph.push.interval for the next start or reload.
 func (r *pushedRegion) writeInterval(interval string) {
 	require.NoError(r.t, os.WriteFile(r.configFile, []byte("barograph: {push: {interval: "+interval+"}}"), 0o600))
+}
+
+// reloadInterval changes barograph.push.interval on all nodes.
+func (r *pushedRegion) reloadInterval(interval string) {
+	r.writeInterval(interval)
+	for _, n := range r.nodes {
+		status, response := r.send(n, http.MethodPost, "/-/reload", "", "")
+		require.Equal(r.t, http.StatusOK, status, response)
+	}
 }
 
 func (r *pushedRegion) push(n *regionNode, method, group, text string) {
@@ -91,16 +105,19 @@ func (r *pushedRegion) awaitOwners() {
 	r.allReturn(map[string]int{fmt.Sprintf("count(timestamp(probe_value) > %d)", time.Now().Unix()+1): spreadGroups})
 }
 
+// deleteProbes deletes the groups of awaitOwners.
+func (r *pushedRegion) deleteProbes() {
+	for i := range spreadGroups {
+		r.push(r.nodes[0], http.MethodDelete, fmt.Sprint("probe/instance/", i), "")
+	}
+}
+
 // pushGroups pushes groups of several kinds for a job. None of them is repeated until the nodes restart.
 func (r *pushedRegion) pushGroups(job string) {
 	r.awaitOwners()
 
 	// With a short interval, the series that a process leaves out would end before the restart.
-	r.writeInterval("1h")
-	for _, n := range r.nodes {
-		status, response := r.send(n, http.MethodPost, "/-/reload", "", "")
-		require.Equal(r.t, http.StatusOK, status, response)
-	}
+	r.reloadInterval("1h")
 	r.writeInterval("1s")
 
 	// After the second round, the group's list has the series of all processes.

@@ -89,13 +89,14 @@ func TestProblemsOfRegionsTargetsAndPushes(t *testing.T) {
 scrape_configs:
   - {job_name: a, file_sd_configs: [{files: [t.json]}]}
   - {job_name: b, static_configs: [{targets: ['127.0.0.1:1', '127.0.0.1:2'], labels: {instance: same}}]}
+receive_relabel_configs: [{action: labeldrop, regex: run}]
 barograph: {regions: [{name: us, urls: ['http://127.0.0.1:1']}]}
 `)
 	put(t, cfg, "t.json", `[{"targets": [`)
 	r := start(t, cfg)
-	r.do(http.MethodPut, "/metrics/job/backup", "files{disk=\"a\"} 1\n")
-	r.do(http.MethodPut, "/metrics/job/backup/disk/a", "files 2\n")
-	require.Contains(t, r.problem("push-overlap").Text, `disk="a"`)
+	r.do(http.MethodPut, "/metrics/job/backup/run/1", "files{disk=\"a\"} 1\n")
+	r.do(http.MethodPut, "/metrics/job/backup/run/2", "files{disk=\"a\"} 2\n")
+	require.Contains(t, r.problem("push-overlap").Text, `run="2"`)
 	require.Contains(t, r.problem("duplicate-targets").Text, `instance="same"`)
 	require.Contains(t, r.problem("target-file-unreadable").Text, "t.json")
 	require.Contains(t, r.problem("region-down").Text, "The region us does not respond to test.")

@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/tsdb/chunkenc"
 
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cmd/barograph/access"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/server"
@@ -30,7 +31,7 @@ func (s *stack) runPushes(c *scope) error {
 	opts := push.Options{
 		Appender: s.appender, Intake: s.intake, Lists: s.pushFile, Gate: s.admission,
 		Select: lastSamples(s.engine), Temporary: querier.Passes, Metadata: s.engine.Metadata, Logger: s.logger, Registerer: s.registry,
-		RegexLimits: s.engine.RegexLimits(), Paused: s.pushesPaused,
+		RegexLimits: s.engine.RegexLimits(), Paused: s.pushesPaused, ListsTurns: s.gate(protocol.ListedTurns), MarkPuts: s.duties.Pairs,
 		AllowPartial: func(ctx context.Context) context.Context {
 			return coverage.Begin(ctx, coverage.PartialQuery)
 		},

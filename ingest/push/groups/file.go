@@ -38,8 +38,9 @@ var errFile = errors.New("not a file of pushed groups of a known version")
 //
 // Lists that are put at one time share one sync.
 type File struct {
-	fs   vfs.FS
-	path string
+	fs    vfs.FS
+	path  string
+	index Index
 
 	mu struct {
 		sync.Mutex
@@ -136,9 +137,11 @@ func cutRecord(b []byte) (g Group, list, rest []byte, ok bool) {
 
 // apply changes what is in memory. It needs mu, but for OpenFile.
 func (f *File) apply(g Group, list []byte) {
-	if old, ok := f.mu.lists[g]; ok {
+	old, had := f.mu.lists[g]
+	if had {
 		f.mu.bytes -= int64(recordBytes(g, old))
 	}
+	f.index.Update(g, had, len(list) > 0)
 	if len(list) == 0 {
 		delete(f.mu.lists, g)
 		return
@@ -171,6 +174,9 @@ func (f *File) Bytes() int {
 	defer f.mu.Unlock()
 	return int(f.mu.bytes)
 }
+
+// Index implements Lists.
+func (f *File) Index() *Index { return &f.index }
 
 // Put implements Lists.
 func (f *File) Put(_ context.Context, g Group, list []byte) error {

@@ -145,5 +145,9 @@ func ofPairs(own []pair) Group {
 	return Group(b)
 }
 
+// MarksPut reports whether the timestamp of a push at an active site shows that it was a PUT. Those of a POST never do, so that the
+// other site can tell which series a push has left out.
+func MarksPut(t int64) bool { return t%2 == 0 }
+
 // Phase returns how long after each multiple of an interval the group with a hash is repeated.
 func Phase(hash uint64, interval int64) int64 { return int64(hash % uint64(interval)) }

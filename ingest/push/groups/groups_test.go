@@ -66,7 +66,7 @@ func TestHashStays(t *testing.T) {
 // fixture compares data with the bytes that a released version has written, and returns these.
 func fixture(t *testing.T, name string, data []byte) []byte {
 	var was []byte
-	for line := range strings.Lines(golden.Fixture(t, "testdata/v1/"+name, hex.Dump(data))) {
+	for line := range strings.Lines(golden.Fixture(t, "testdata/"+name, hex.Dump(data))) {
 		if len(line) < 60 {
 			continue // This line has only the length.
 		}
@@ -81,7 +81,7 @@ var aList = List{Common: series.FromStrings("instance", "db1", "job", "backup"),
 
 func TestGoldenList(t *testing.T) {
 	encoded := aList.Append(nil)
-	was := fixture(t, "list.txt", encoded)
+	was := fixture(t, "v1/list.txt", encoded)
 	require.Equal(t, was, encoded)
 	l, err := DecodeList(was)
 	require.NoError(t, err)
@@ -93,11 +93,33 @@ func TestGoldenList(t *testing.T) {
 		_, err := DecodeList(was[:n])
 		require.Error(t, err, n)
 	}
-	_, err = DecodeList(append([]byte{3}, was[1:]...))
+	_, err = DecodeList(append([]byte{4}, was[1:]...))
 	require.ErrorContains(t, err, "unknown version")
 }
 
+func TestGoldenListWithTurns(t *testing.T) {
+	shared := aList
+	shared.Turns, shared.Scope = TurnsByPut, []byte{}
+	encoded := shared.Append(nil)
+	was := fixture(t, "v3/list.txt", encoded)
+	require.Equal(t, was, encoded)
+	l, err := DecodeList(was)
+	require.NoError(t, err)
+	require.Equal(t, shared, l)
+
+	for n := range len(was) - 8 {
+		_, err := DecodeList(was[:n])
+		require.Error(t, err, n)
+	}
+	for _, turns := range []Turns{NoTurns, TurnsWithPost + 1} {
+		was[1] = byte(turns)
+		_, err = DecodeList(was)
+		require.ErrorContains(t, err, "unknown kind of turns")
+	}
+}
+
 func FuzzDecodeList(f *testing.F) {
+	f.Add(List{Turns: TurnsWithPost}.Append(nil))
 	f.Add(aList.Append(nil))
 	f.Add([]byte{1, 0, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 1})
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -147,7 +169,7 @@ func TestGoldenFile(t *testing.T) {
 	_, err = data.ReadFrom(written)
 	require.NoError(t, err)
 	require.NoError(t, written.Close())
-	was := fixture(t, "file.txt", data.Bytes())
+	was := fixture(t, "v1/file.txt", data.Bytes())
 	require.Equal(t, was, data.Bytes())
 
 	f = opened(t, fs)

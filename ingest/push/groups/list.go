@@ -21,15 +21,30 @@ type Lists interface {
 	Get(Group) []byte
 	// Bytes is what all lists take, with the names of their groups.
 	Bytes() int
+	// Index has the keys of all groups that have a list.
+	Index() *Index
 }
 
 // ErrFull is what Put returns when there is no room for another list.
 var ErrFull = errors.New("there are too many lists of pushed series")
 
-// The version is the first byte of a list; docs/formats/push.md draws the rest. Only a list with a scope has the second one.
+// The version is the first byte of a list; docs/formats/push.md draws the rest. A list has the lowest one that can hold it.
 const (
 	listVersion       = 1
 	scopedListVersion = 2
+	turnsListVersion  = 3
+)
+
+// Turns says whether several processes take turns in a group. The list then keeps the series of all of them in Stay.
+type Turns uint8
+
+const (
+	// NoTurns is also what a list says if it was written before the upgrade to 0.9.0 was finalized.
+	NoTurns Turns = iota
+	// TurnsByPut means that the last push has left out all other series.
+	TurnsByPut
+	// TurnsWithPost means that it may have left out only those of its metrics.
+	TurnsWithPost
 )
 
 var errList = errors.New("the list of a group's series is damaged")
@@ -41,14 +56,18 @@ type List struct {
 	Stay, Ends []series.Fingerprint
 	// Scope is that of the user who pushed last, as EncodeScope returns it.
 	Scope []byte
+	Turns Turns
 }
 
 // Append encodes the list.
 func (l List) Append(b []byte) []byte {
-	if len(l.Scope) == 0 {
-		b = append(b, listVersion)
-	} else {
+	switch {
+	case l.Turns != NoTurns:
+		b = fields.AppendText(append(b, turnsListVersion, byte(l.Turns)), string(l.Scope))
+	case len(l.Scope) > 0:
 		b = fields.AppendText(append(b, scopedListVersion), string(l.Scope))
+	default:
+		b = append(b, listVersion)
 	}
 	b = binary.AppendUvarint(b, uint64(len(l.Common)))
 	b = append(b, l.Common...)
@@ -63,16 +82,23 @@ func (l List) Append(b []byte) []byte {
 
 // DecodeList is the inverse of Append.
 func DecodeList(b []byte) (l List, err error) {
-	if len(b) == 0 || b[0] != listVersion && b[0] != scopedListVersion {
+	if len(b) == 0 || b[0] < listVersion || b[0] > turnsListVersion {
 		return l, fmt.Errorf("%w: unknown version", errList)
 	}
 	version, b := b[0], b[1:]
-	if version == scopedListVersion {
-		if l.Scope, b, _ = cutField(b); len(l.Scope) == 0 {
+	if version == turnsListVersion {
+		if len(b) == 0 || Turns(b[0]) != TurnsByPut && Turns(b[0]) != TurnsWithPost {
+			return l, fmt.Errorf("%w: unknown kind of turns", errList)
+		}
+		l.Turns, b = Turns(b[0]), b[1:]
+	}
+	var ok bool
+	if version >= scopedListVersion {
+		l.Scope, b, ok = cutField(b)
+		if !ok || len(l.Scope) == 0 && version == scopedListVersion {
 			return l, fmt.Errorf("%w: the scope is cut short", errList)
 		}
 	}
-	var ok bool
 	if l.Common, b, ok = cutField(b); !ok {
 		return l, fmt.Errorf("%w: labels are cut short", errList)
 	}

@@ -56,6 +56,7 @@ type State struct {
 		changes uint64
 		// barriers are closed when a command removes their group. See Lists.CatchUp.
 		barriers map[string]chan struct{}
+		observe  func(group string, had, has bool)
 	}
 }
 
@@ -63,7 +64,19 @@ type State struct {
 func NewState() *State {
 	s := &State{}
 	s.mu.lists, s.mu.barriers = map[string][]byte{}, map[string]chan struct{}{}
+	s.mu.observe = func(string, bool, bool) {}
 	return s
+}
+
+// Observe calls a function for each list that exists, and then for each change. had and has say whether the group had a list before,
+// and has one now. The function must not use the State.
+func (s *State) Observe(observe func(group string, had, has bool)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.mu.observe = observe
+	for group := range s.mu.lists {
+		observe(group, false, true)
+	}
 }
 
 // Get returns the list of a group, nil if there is none. It is read-only.
@@ -226,6 +239,7 @@ func (s *State) putLocked(e entry, maxBytes int) status {
 	}
 	s.mu.bytes += grows
 	s.mu.changes++
+	s.mu.observe(e.group, known, len(e.list) > 0)
 	if len(e.list) == 0 {
 		delete(s.mu.lists, e.group)
 	} else {
@@ -270,6 +284,12 @@ func (s *State) Restore(snapshot []byte) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	for group := range lists {
+		s.mu.observe(group, false, true)
+	}
+	for group := range s.mu.lists {
+		s.mu.observe(group, true, false)
+	}
 	s.mu.lists, s.mu.bytes = lists, bytes
 	s.mu.changes++
 	return nil

@@ -40,12 +40,18 @@ func (g *Group) Stage(p *Push, now int64, every Schedule) {
 			}
 		}
 	}
+	if g.state != Packed && !p.refused {
+		p.replaced = g.findReplaced(p.shape)
+	}
 
 	newest, pushed, failed := g.newest, g.pushed, g.failed
 	if n := len(g.staged); n > 0 {
 		newest, pushed, failed = g.staged[n-1].t, g.staged[n-1].pushed, g.staged[n-1].failed
 	}
 	p.t = every.timestamp(g.Hash, moment{arrived: p.Arrived, now: now}, newest)
+	if g.opts.MarkPuts {
+		p.t = g.withMethod(p.t, p.Replaces, every)
+	}
 	switch {
 	case p.refused:
 		p.pushed, p.failed = pushed, p.t
@@ -75,9 +81,10 @@ func (g *Group) Claim() {
 	}
 }
 
-// AddPush adds the samples and the new metadata of a staged push to a batch.
+// AddPush adds the samples, the stale markers and the new metadata of a staged push to a batch.
 func (g *Group) AddPush(b *exposition.Batch, p *Push) {
 	g.addSamples(b, p, true)
+	g.addReplaced(b, p)
 	b.AddMetadata(p.shape.metadata...)
 }
 
@@ -130,8 +137,10 @@ func (g *Group) Commit(every Schedule) {
 		}
 		g.remove(func(m *member) bool { return m.stored == 0 })
 	}
+	holdsChanged := g.holdsChanged
+	g.removeReplaced()
 
-	if g.holdsChanged { // Series that had an end may be back.
+	if holdsChanged { // Series that had an end may be back.
 		g.register()
 		for _, p := range g.staged {
 			if p.Outcome == Stored && !p.refused {
@@ -159,6 +168,9 @@ func (g *Group) apply(p *Push, every Schedule) {
 		g.noteReturns(p, every)
 	}
 	g.setValues(p)
+	for _, m := range p.replaced {
+		m.ends, m.leftOut, g.unsaved = p.t, false, true
+	}
 	if g.state == Packed {
 		g.packed.pushed = p.pushed
 	} else {
@@ -176,7 +188,9 @@ func (g *Group) apply(p *Push, every Schedule) {
 	}
 	if !p.refused {
 		g.countAlike(s)
+		g.posted = !s.replaces || g.posted && g.takesTurns()
 	}
+	g.unsaved = g.unsaved || g.turns() != g.listedTurns
 	p.NeedsList = g.unsaved
 }
 

@@ -29,7 +29,7 @@ func (g *Group) Expect(s *scope.Scope, v *View) {
 
 // Covers reports whether a push that was read has all series of a list. If so, it may be staged without a load, after Resume.
 func (g *Group) Covers(p *Push, list groups.List) bool {
-	if len(list.Ends) > 0 || len(p.shape.sources) < len(list.Stay) {
+	if len(list.Ends) > 0 || list.Turns != groups.NoTurns || len(p.shape.sources) < len(list.Stay) {
 		return false
 	}
 	if g.state == Packed && slices.Equal(g.holds, list.Stay) {
@@ -68,12 +68,13 @@ func (g *Group) FailureSeries() (fp series.Fingerprint, ok bool) {
 // Resume takes over the newest sample of FailureSeries.
 func (g *Group) Resume(t int64, v float64) {
 	g.observe(t)
-	g.failed = max(g.failed, milliseconds(v))
+	g.failed = max(g.failed, Milliseconds(v))
 }
 
 // replaceMembers removes all members that a covering push lacks. The list does not have them, so they have ended elsewhere.
 func (g *Group) replaceMembers(p *Push) {
 	g.outdated, g.unsaved, g.storedView = true, p.covers.grows, nil
+	g.returns, g.listedTurns = 0, groups.NoTurns
 	if g.state == Packed {
 		return
 	}

@@ -33,7 +33,7 @@
 //
 // # Invariants
 //
-//   - Until Commit, a push changes no value, end or time. Stage only adds members without a timestamp.
+//   - Until Commit, a push changes no value, end or time. Stage only adds members without a timestamp, and learns their process.
 //   - No two members, of the group or of its shapes, have the same stored labels. A shape may have members that the group lacks,
 //     since its push has failed, or a load has not found them. They join again when it is next staged.
 //   - Timestamps rise, unless the clock is set back by more than an interval. Only repeats lie on the grid of the Schedule.

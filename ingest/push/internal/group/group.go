@@ -28,6 +28,12 @@ const (
 type Options struct {
 	Hasher   *ingest.Hasher
 	Overlaps *Overlaps
+	// Lists are those of all groups, also on other nodes. Only groups that get pushes need them.
+	Lists groups.Lists
+	// ListsTurns reports whether lists may have groups.Turns, which the previous release can't read.
+	ListsTurns func() bool
+	// MarkPuts gives pushes timestamps that show their method. See groups.MarksPut.
+	MarkPuts bool
 	// NeverPack changes nothing but what groups cost. Tests compare both ways.
 	NeverPack bool
 }
@@ -54,6 +60,8 @@ type Group struct {
 	view  *View
 	// storedView is the view before, while the series have new labels under which they are not stored yet.
 	storedView *View
+	// viewUnchecked is set after a load, whose series may have the labels of another view.
+	viewUnchecked bool
 
 	pushed  int64 // time of the last accepted push
 	failed  int64 // time of the last refused push; 0: never
@@ -67,6 +75,17 @@ type Group struct {
 	recentlyEnded map[series.Fingerprint]int64
 	// returns counts the pushes in a row that have brought back a series, up to turnsAfter.
 	returns int
+	// posted is set if the last push was a POST, or any was since the processes have taken turns.
+	posted bool
+	// listedTurns is what the newest list says.
+	listedTurns groups.Turns
+
+	lastProcess process
+	// heirs are the processes that have pushed a series of loadedProcess, and so replace its others.
+	heirs map[process]bool
+
+	// contested are its series that groups of other nodes have too. They are true if such a group has the newer push.
+	contested map[series.Fingerprint]bool
 
 	// The group is packed once it has had alikeWanted pushes in a row that were like the one before.
 	alike, alikeWanted int
@@ -109,6 +128,10 @@ type member struct {
 	stored int64   // its newest timestamp; 0: none yet
 	ends   int64   // timestamp of its stale marker, unless it is pushed until then; 0: it continues
 
+	process process // that has pushed it last
+	// pushedSince is contents.marks from when relabeling last made it out of another pushed series than before.
+	pushedSince uint32
+
 	mark    uint32 // equals contents.marks if it is in the set that was marked last
 	joined  bool   // it is among the group's members, and not only in a shape
 	leftOut bool   // its end comes from a push, and not from a deletion or from new labels
@@ -132,7 +155,7 @@ func (m *member) id() series.Fingerprint {
 
 // reset leaves a member that is not in its group any more as it was before it first joined.
 func (m *member) reset() {
-	*m = member{series: m.series, pushed: m.pushed, fingerprint: m.fingerprint, family: m.family, found: m.found}
+	*m = member{series: m.series, pushed: m.pushed, fingerprint: m.fingerprint, family: m.family, pushedSince: m.pushedSince, found: m.found}
 }
 
 // New returns a group. saved is its encoded list, or nil if it has none.

@@ -47,7 +47,8 @@ func (g *Group) List() []byte {
 		g.common = &commonLabels{}
 	}
 
-	list := groups.List{Scope: groups.EncodeScope(g.scope), Common: g.common.of(g.members), Stay: g.holds}
+	g.listedTurns = g.turns()
+	list := groups.List{Scope: groups.EncodeScope(g.scope), Common: g.common.of(g.members), Stay: g.holds, Turns: g.listedTurns}
 	for _, m := range g.members {
 		if !g.stays(m) {
 			list.Ends = append(list.Ends, m.id())

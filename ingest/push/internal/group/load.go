@@ -66,7 +66,8 @@ func (g *Group) Load(saved Saved, at Timing) {
 		g.forgetMembers()
 	}
 	g.resetScope(saved.Scope)
-	g.state, g.outdated = Open, false
+	g.resumeTurns(saved.List.Turns)
+	g.state, g.outdated, g.viewUnchecked = Open, false, true
 	g.unsaved = saved.Damaged || g.takesTurns() && len(saved.List.Ends) > 0
 
 	g.index() // While it still finds the present members.
@@ -93,6 +94,13 @@ func (g *Group) Load(saved Saved, at Timing) {
 	} else if g.pushed == 0 && g.failed == 0 { // Relabeling drops their series.
 		g.pushed = g.newest
 	}
+	if g.listedTurns != groups.NoTurns {
+		g.leaveOutEarlier(at.Now + g.lifetime(at.Every))
+		if g.nextEnd == 0 { // Only one process is left.
+			g.returns, g.unsaved = 0, true
+		}
+	}
+	g.guessProcesses(at.Every)
 	g.byKey, g.continuing, g.common, g.holdsChanged = nil, nil, nil, true
 	g.register()
 }
@@ -126,6 +134,9 @@ func (g *Group) restore(saved Saved, fp series.Fingerprint, end int64) {
 	if m.leftOut && sample.T <= m.stored && (g.takesTurns() || end != 0) { // Nobody has pushed it since it was left out here.
 		end = m.ends
 	}
+	if sample.T > m.stored { // Any process may have pushed it to another node.
+		m.process = unknownProcess
+	}
 	m.fingerprint, m.value, m.native, m.stored, m.ends, m.leftOut = fp, sample.V, nil, sample.T, 0, end != 0
 	g.join(m)
 	g.observe(sample.T)
@@ -143,9 +154,9 @@ func (g *Group) restore(saved Saved, fp series.Fingerprint, end int64) {
 	}
 	switch m.family {
 	case successes:
-		g.pushed = milliseconds(sample.V)
+		g.pushed = Milliseconds(sample.V)
 	case failures:
-		g.failed = milliseconds(sample.V)
+		g.failed = Milliseconds(sample.V)
 	}
 }
 

@@ -5,11 +5,12 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/barograph-db/barograph/ingest/push/groups"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// Overlaps finds series that are in more than one of this node's groups. If each group repeated its own value, such a
-// series would alternate between them. So only the group that pushed it last repeats it, and it ends with its last group.
+// Overlaps finds series that are in more than one of this node's groups, which rivals.go could not prevent. If each group repeated
+// its own value, such a series would alternate between them. So only the group that pushed it last repeats it, and it ends with its last group.
 //
 // Series are identified by fingerprint, as in the lists, so that groups count before they are loaded from storage. After
 // a load it does not matter which group repeats a series, since each has read the newest value.
@@ -144,7 +145,7 @@ func (x *Overlaps) findLocked(g *Group, m *member) (*overlap, int) {
 
 // markSuperseded sets member.superseded in a group.
 func (x *Overlaps) markSuperseded(g *Group) {
-	if g.overlapping.Load() == 0 && !g.anySuperseded {
+	if g.overlapping.Load() == 0 && len(g.contested) == 0 && !g.anySuperseded {
 		return
 	}
 	g.open()
@@ -153,7 +154,7 @@ func (x *Overlaps) markSuperseded(g *Group) {
 	defer x.mu.Unlock()
 	for _, m := range g.members {
 		o, _ := x.findLocked(g, m)
-		m.superseded = o != nil && o.newest() != g
+		m.superseded = o != nil && o.newest() != g || g.contested[m.id()]
 		g.anySuperseded = g.anySuperseded || m.superseded
 	}
 }
@@ -191,5 +192,10 @@ func (x *Overlaps) Describe() (n int, example string) {
 	if first.labels != nil {
 		name = first.labels.String()
 	}
-	return len(x.shared), fmt.Sprintf("%.500s is in the groups %.500s and %.500s", name, first.holders[0].group.Key, first.holders[1].group.Key)
+	return len(x.shared), DescribeOverlap(name, first.holders[0].group.Key, first.holders[1].group.Key)
+}
+
+// DescribeOverlap says that a series is in two groups.
+func DescribeOverlap(name string, a, b groups.Group) string {
+	return fmt.Sprintf("%.500s is in the groups %.500s and %.500s", name, a, b)
 }

@@ -125,7 +125,7 @@ const (
 // packRest encodes what is needed only to open the group:
 //
 //	families │ name, help │ type │ time of its last push │ ...
-//	members  │ family, after the group's own two │ flags │ labels as they were pushed, if they differ │ ...
+//	members  │ family, after the group's own two │ process │ flags │ labels as they were pushed, if they differ │ ...
 func (g *Group) packRest() []byte {
 	positions := make(map[*family]uint64, len(g.families)+check.OwnSeries)
 	positions[successes], positions[failures] = 0, 1
@@ -147,7 +147,7 @@ func (g *Group) packRest() []byte {
 		if m.pushed.Key != m.series.Key {
 			flags |= relabeledFlag
 		}
-		members = append(binary.AppendUvarint(members, at), flags)
+		members = append(binary.AppendUvarint(binary.AppendUvarint(members, at), uint64(m.process)), flags)
 		if flags&relabeledFlag != 0 {
 			members = fields.AppendText(members, string(m.pushed.Labels))
 		}
@@ -202,6 +202,7 @@ func (g *Group) unpack() ([]*member, []*family) {
 	for i, s := range p.column.Series() {
 		m := &all[i]
 		*m = member{series: s, pushed: s, family: families[rest.uvarint()], value: p.values[i], stored: p.stored, joined: true}
+		m.process = process(rest.uvarint())
 		flags := rest.uvarint()
 		m.found = flags&foundFlag != 0
 		if flags&relabeledFlag != 0 {
@@ -232,7 +233,7 @@ func (g *Group) open() {
 	for _, handle := range p.emptyFamilies {
 		empty = append(empty, g.addFamily(handle.Value().name, handle.Value().Kind))
 	}
-	p.shape.members, p.shape.typeChanges = slices.Clone(members), g.typeChanges
+	p.shape.members, p.shape.typeChanges, p.shape.built = slices.Clone(members), g.typeChanges, g.marks
 	p.shape.setFamilies(empty)
 	g.addShape(p.shape)
 	g.last = p.shape

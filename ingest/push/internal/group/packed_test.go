@@ -16,7 +16,8 @@ import (
 const testInterval Schedule = 10_000
 
 func newTestGroup() *Group {
-	return New(&Options{Hasher: ingest.NewHasher(), Overlaps: NewOverlaps()}, groups.Of(map[string]string{"job": "j"}), NewView(nil), nil)
+	opts := &Options{Hasher: ingest.NewHasher(), Overlaps: NewOverlaps(), Lists: new(groups.File), ListsTurns: func() bool { return true }}
+	return New(opts, groups.Of(map[string]string{"job": "j"}), NewView(nil), nil)
 }
 
 // put takes a text through all steps, and reports whether its pattern was known.

@@ -34,8 +34,10 @@ type Push struct {
 	histograms []exposition.Histogram
 
 	shape   *shape
-	joining int  // members of the shape that the group lacks
-	refused bool // only the time of the failure is stored
+	joining int // members of the shape that the group lacks
+	// replaced are the members that end with it, since its process has left them out.
+	replaced []*member
+	refused  bool // only the time of the failure is stored
 	// provisional is set if the push replaces everything in a group that has no valid values.
 	provisional bool
 	covers      *coverage
@@ -157,4 +159,5 @@ func (p *Push) columnValues() []float64 {
 
 func seconds(ms int64) float64 { return float64(ms) / 1000 }
 
-func milliseconds(s float64) int64 { return int64(math.Round(s * 1000)) }
+// Milliseconds returns the time that a value of check.PushTime or check.FailureTime stands for.
+func Milliseconds(s float64) int64 { return int64(math.Round(s * 1000)) }

@@ -76,13 +76,15 @@ func (g *Group) Read(p *Push) (err error) {
 		}
 	}
 	p.joining = p.shape.joining()
-	if err := g.checkSize(p); err != nil {
+	if err = g.checkSize(p); err == nil {
+		err = g.checkRivals(p)
+	}
+	if err != nil {
 		g.forgetShapes(func(s *shape) bool { return s == p.shape })
 		g.reader = nil
 		g.pruneFamilies()
-		return err
 	}
-	return nil
+	return err
 }
 
 // knownShape returns the shape for the pattern of a push, or nil.

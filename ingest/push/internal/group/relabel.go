@@ -16,11 +16,20 @@ import (
 
 // SetView gives the series of a loaded group the labels of another view. Those with other labels end at t. The error is for
 // series that the view can't store.
-func (g *Group) SetView(v *View, t int64) error {
-	if g.view == v {
+//
+// Loaded series may be from before a change of the configuration, or from another node. They lose the labels of their target
+// only if isCertain says that this node knows the present one.
+func (g *Group) SetView(v *View, t int64, isCertain bool) error {
+	if g.view == v && !g.viewUnchecked {
 		return nil
 	}
 	g.open()
+	g.viewUnchecked = false
+	hasOtherTarget := isCertain && g.recoverPushedLabels(v)
+	if g.view == v && !hasOtherTarget {
+		return nil
+	}
+
 	before := g.members
 	g.forgetMembers()
 	g.view, g.storedView, g.unsaved = v, cmp.Or(g.storedView, g.view), true
@@ -66,23 +75,51 @@ func (g *Group) relabeled(m *member) (*exposition.Series, error) {
 	return v.stored(hasher, m.pushed, g.scope)
 }
 
+// otherTarget returns the labels of the target under which a group was stored before it was loaded, or nil if it is that of a view.
+//
+// The earlier view is unknown. But check.PushTime is pushed with just the labels of the group, so any other labels that it is stored
+// with are those of the target.
+func (g *Group) otherTarget(v *View) series.Labels {
+	i := slices.IndexFunc(g.members, func(m *member) bool { return m.family == successes && m.found && m.ends == 0 })
+	if i < 0 {
+		return nil
+	}
+	hasher, stored := g.opts.Hasher, g.members[i].series
+	pushed := ownSeries(hasher, check.PushTime, g.Key)
+	if v.keeps(hasher, pushed, stored, g.scope) || v.With(nil).keeps(hasher, pushed, stored, g.scope) {
+		return nil
+	}
+	return stored.Labels
+}
+
+// recoverPushedLabels reports whether the loaded members have the labels of another target than that of a view. If so, it finds
+// the labels that they were pushed with.
+func (g *Group) recoverPushedLabels(v *View) bool {
+	target := g.otherTarget(v)
+	if target == nil {
+		return false
+	}
+	for _, m := range g.members {
+		if !m.found {
+			continue
+		}
+		if pushed, err := exposition.NewSeries(g.opts.Hasher, asPushed(m.series.Labels, target, g.Key)); err == nil {
+			m.pushed, m.found = pushed, false
+		}
+	}
+	return true
+}
+
 // Retarget gives a group that was loaded from the samples of another cluster the labels of a view. It returns the series that
 // end because of that, unless queries have stopped returning them anyway.
-//
-// The other cluster's view is unknown. But check.PushTime is pushed with just the labels of the group, so any other labels that
-// it is stored with are those of that cluster's target.
 func (g *Group) Retarget(v *View, now int64) (ended []*exposition.Series) {
-	hasher := g.opts.Hasher
-	i := slices.IndexFunc(g.members, func(m *member) bool { return m.family == successes })
-	keeps := func(v *View) bool {
-		return v.keeps(hasher, ownSeries(hasher, check.PushTime, g.Key), g.members[i].series, g.scope)
-	}
-	if i < 0 || keeps(v) || keeps(v.With(nil)) {
+	target := g.otherTarget(v)
+	if target == nil {
 		return nil
 	}
 
 	v = v.With(nil) // A restore is not relabeled.
-	target, before := g.members[i].series.Labels, g.members
+	hasher, before := g.opts.Hasher, g.members
 	g.forgetMembers()
 	index := g.index()
 	for _, m := range before {

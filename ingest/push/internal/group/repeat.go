@@ -122,9 +122,10 @@ func (g *Group) addMarkers(b *exposition.Batch, until int64) {
 	if !g.hasEnded(until) {
 		return
 	}
+	addEnd := g.endMarker(b)
 	for _, m := range g.members {
-		if m.ends != 0 && m.ends <= until && !g.opts.Overlaps.heldByOthers(g, m) {
-			b.AddEnd(m.series, m.ends)
+		if m.ends != 0 && m.ends <= until {
+			addEnd(m, m.ends)
 		}
 	}
 }
@@ -161,31 +162,33 @@ func (g *Group) Finish(due Due) {
 		g.newest, g.whole, g.storedView = max(g.newest, due.repeated), max(g.whole, due.repeated), nil
 	}
 	if g.hasEnded(due.ended) {
-		g.removeEnded(due.ended)
+		g.removeEnded(func(m *member) bool { return m.ends <= due.ended })
 	}
 }
 
 // removeEnded takes out the members whose markers have been stored.
-func (g *Group) removeEnded(until int64) {
+func (g *Group) removeEnded(hasEnded func(*member) bool) {
 	g.nextEnd = 0
 	removed := g.remove(func(m *member) bool {
-		if m.ends > until {
+		switch {
+		case m.ends == 0:
+			return false
+		case !hasEnded(m):
 			g.setEnd(m, m.ends)
 			return false
-		}
-		if m.leftOut {
+		case m.leftOut:
 			g.rememberEnd(m)
 		}
-		return m.ends != 0
+		return true
 	})
+	if g.nextEnd == 0 { // Only one process is left.
+		g.returns = 0
+	}
+	g.unsaved = g.unsaved || removed > 0 || g.turns() != g.listedTurns
 	if removed == 0 {
 		return
 	}
 
-	if g.nextEnd == 0 { // Only one process is left.
-		g.returns = 0
-	}
-	g.unsaved = true
 	g.forgetShapes(func(s *shape) bool { return s.joining() > 0 })
 	g.pruneFamilies()
 	g.register()

@@ -29,13 +29,30 @@ func (s Schedule) timestamp(hash uint64, at moment, newest int64) int64 {
 	if t <= newest && newest-at.now < interval {
 		t = newest + 1
 	}
-	if t%interval == groups.Phase(hash, interval) {
+	if s.isRepeat(hash, t) {
 		t++
 	}
 	return t
 }
 
+// isRepeat reports whether a timestamp lies on the grid of the group with this hash.
+func (s Schedule) isRepeat(hash uint64, t int64) bool {
+	return t%int64(s) == groups.Phase(hash, int64(s))
+}
+
 // Timestamp returns the timestamp for what happens to a group now.
 func (g *Group) Timestamp(now int64, every Schedule) int64 {
 	return every.timestamp(g.Hash, moment{arrived: now, now: now}, g.newest)
+}
+
+// withMethod returns the first timestamp from t on that is fit for a push with this method. A PUT to a shared group need not show its
+// method, since it leaves the series of other processes alive. That keeps a burst of such pushes close to the clock.
+func (g *Group) withMethod(t int64, isPut bool, every Schedule) int64 {
+	if isPut && g.shared {
+		return t
+	}
+	for groups.MarksPut(t) != isPut || every.isRepeat(g.Hash, t) {
+		t++
+	}
+	return t
 }

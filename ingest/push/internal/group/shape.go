@@ -23,6 +23,10 @@ type shape struct {
 	seriesSum uint64 // a hash of the series in the text
 	// typeChanges is that of the group when the text was checked.
 	typeChanges int
+	// built is contents.marks from when the text was parsed.
+	built uint32
+	// settledFor is a process of which the text is known to replace no other series.
+	settledFor process
 
 	dropped  map[int]int      // samples, by the rule of the view that drops them; relabeling.Kept stands for its job
 	metadata []frame.Metadata // that has yet to be stored
@@ -197,7 +201,7 @@ func (g *Group) newShapeBuilder(n int) (*shapeBuilder, error) {
 	}
 	g.marks++
 
-	b := &shapeBuilder{group: g, shape: &shape{members: make([]*member, 0, n), sources: make([]source, 0, n)}}
+	b := &shapeBuilder{group: g, shape: &shape{members: make([]*member, 0, n), sources: make([]source, 0, n), built: g.marks}}
 	err := b.add(ownSeries(g.opts.Hasher, check.PushTime, g.Key), pushTime)
 	if err == nil {
 		err = b.add(ownSeries(g.opts.Hasher, check.FailureTime, g.Key), failureTime)
@@ -235,6 +239,9 @@ func (b *shapeBuilder) add(pushed *exposition.Series, from source) error {
 	f := g.familyOf(pushed)
 	if m.joined && m.family != f {
 		g.continuing = nil
+	}
+	if m.pushed != nil && !m.found && m.pushed.Key != pushed.Key {
+		m.process, m.pushedSince = unknownProcess, g.marks
 	}
 	m.pushed, m.family, m.found, m.mark = pushed, f, false, g.marks
 

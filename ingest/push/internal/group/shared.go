@@ -4,10 +4,11 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/barograph-db/barograph/ingest/push/groups"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// When several processes share a group, each push leaves out the series of the others. A process that pauses for an interval
+// When several processes share a group (process.go), each push leaves out the series of the others. A process that pauses for an interval
 // after each push, as Flink does, is then a little late each time. So such a group waits for two intervals.
 
 // lifetime returns how long a series lasts after a push has left it out.
@@ -29,13 +30,50 @@ func (g *Group) bringsBack(p *Push, every Schedule) bool {
 	})
 }
 
-// turnsAfter is the number of pushes in a row that bring back a series when processes take turns. A single process whose
-// series comes and goes gets no further than one.
+// turnsAfter is the number of pushes in a row that bring back a series when processes take turns. A process that only interrupts
+// another once gets no further than one.
 const turnsAfter = 2
 
 // takesTurns reports whether the next push can be expected to bring back what the last one has left out. Only then may the list
-// omit those ends: after a restart, it takes a further push to find them again.
+// omit those ends, which a load finds again by the timestamps.
 func (g *Group) takesTurns() bool { return g.returns == turnsAfter }
+
+// turns returns what the list should say about the group's processes.
+func (g *Group) turns() groups.Turns {
+	switch {
+	case !g.takesTurns() || !g.opts.ListsTurns():
+		return groups.NoTurns
+	case g.posted:
+		return groups.TurnsWithPost
+	}
+	return groups.TurnsByPut
+}
+
+// resumeTurns takes over what a saved list says about the group's processes.
+func (g *Group) resumeTurns(listed groups.Turns) {
+	g.listedTurns = listed
+	if listed != groups.NoTurns {
+		g.shared, g.returns, g.posted = true, turnsAfter, listed == groups.TurnsWithPost
+	}
+}
+
+// leaveOutEarlier gives an end to the loaded series that a later push has left out, which the list omits while processes take
+// turns. Such a series is older than the last push. After a POST, it must also be older than another of its family.
+func (g *Group) leaveOutEarlier(end int64) {
+	newest := map[*family]int64{}
+	for _, m := range g.members {
+		if m.ends == 0 {
+			newest[m.family] = max(newest[m.family], m.stored)
+		}
+	}
+	for _, m := range g.members {
+		isEarlier := m.stored < g.pushed && (!g.posted || m.stored < newest[m.family])
+		if m.ends == 0 && !m.family.own() && isEarlier {
+			g.setEnd(m, end)
+			m.leftOut = true
+		}
+	}
+}
 
 // noteReturns learns from a push whether the group is shared. It must come before the push changes the members.
 func (g *Group) noteReturns(p *Push, every Schedule) {

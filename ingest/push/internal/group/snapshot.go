@@ -18,8 +18,7 @@ type Snapshot struct {
 	Key groups.Group
 	// Pushed and Failed are the times of the last accepted and the last refused push; 0 means never.
 	Pushed, Failed int64
-	// Series lacks those that a push has left out, unless several processes share the group.
-	Series []Series
+	Series         []Series
 }
 
 // Series is a series of a Snapshot.
@@ -44,10 +43,12 @@ type Family struct {
 	Own bool
 }
 
-// Snapshot returns what a loaded group has.
-func (g *Group) Snapshot() *Snapshot {
+// Snapshot returns what a loaded group has. With leftOut, or if the group is shared, that includes the series that the push of another
+// process has left out, until they end.
+func (g *Group) Snapshot(leftOut bool) *Snapshot {
 	g.opts.Overlaps.markSuperseded(g)
-	members := slices.DeleteFunc(slices.Clone(g.allMembers()), func(m *member) bool { return m.ends != 0 && (!g.shared || !m.leftOut) })
+	leftOut = leftOut || g.shared
+	members := slices.DeleteFunc(slices.Clone(g.allMembers()), func(m *member) bool { return m.ends != 0 && (!leftOut || !m.leftOut) })
 	sortBuckets(members)
 	misfits := misfitFamilies(members)
 

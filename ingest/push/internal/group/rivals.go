@@ -1,0 +1,95 @@
+package group
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/barograph-db/barograph/ingest/exposition"
+	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/internal/check"
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+// ErrInOtherGroup rejects a push that would add a series which another group has, as a Pushgateway does.
+var ErrInOtherGroup = errors.New("a series can be in only one group")
+
+// checkRivals returns ErrInOtherGroup for a push that was read, or nil. A series that the group has already is never refused.
+func (g *Group) checkRivals(p *Push) error {
+	var rivals *groups.Rivals
+	for _, m := range p.shape.members {
+		if m.joined && g.stays(m) || m.family.own() {
+			continue
+		}
+		if rivals == nil {
+			if rivals = groups.NewRivals(g.opts.Lists, g.Key); rivals == nil {
+				return nil
+			}
+		}
+		other, found := rivals.Find(m.pushed.Labels, m.id())
+		if !found {
+			continue
+		}
+
+		// If the keys differ only in empty labels, recording the failure would overwrite the times of the other group.
+		err := fmt.Errorf("%.200s is in the group %.200s, and %w: delete that group first", m.pushed.Labels, other, ErrInOtherGroup)
+		if ownSeries(g.opts.Hasher, check.PushTime, other).Key == ownSeries(g.opts.Hasher, check.PushTime, g.Key).Key {
+			return err
+		}
+		return check.Contradiction{Err: err}
+	}
+	return nil
+}
+
+// Contest has the series of a group that another group has too. That takes two pushes at the same moment, an import, or a
+// release that did not refuse them.
+type Contest struct {
+	Series []series.Fingerprint
+	// Example has the labels of one of them.
+	Example series.Labels
+}
+
+// Contests returns the series of a loaded group that continue in other groups too, by these groups.
+func (g *Group) Contests(rivals *groups.Rivals) map[groups.Group]Contest {
+	contests := map[groups.Group]Contest{}
+	for _, m := range g.allMembers() {
+		if !g.stays(m) {
+			continue
+		}
+		if other, found := rivals.Find(m.pushed.Labels, m.id()); found {
+			contests[other] = Contest{Series: append(contests[other].Series, m.id()), Example: m.series.Labels}
+		}
+	}
+	return contests
+}
+
+// Settle decides which group repeats the series of contests. pushed has the time of the last push to each of the other groups.
+func (g *Group) Settle(contests map[groups.Group]Contest, pushed map[groups.Group]int64) {
+	g.contested = nil
+	for other, contest := range contests {
+		if g.contested == nil {
+			g.contested = map[series.Fingerprint]bool{}
+		}
+		yields := pushed[other] > g.pushed || pushed[other] == g.pushed && other > g.Key
+		for _, fp := range contest.Series {
+			g.contested[fp] = yields
+		}
+	}
+}
+
+// endMarker returns a function that adds the stale marker of a member to a batch, unless another group continues its series.
+func (g *Group) endMarker(b *exposition.Batch) func(m *member, t int64) {
+	var rivals *groups.Rivals
+	if len(g.contested) > 0 {
+		rivals = groups.NewRivals(g.opts.Lists, g.Key)
+	}
+	return func(m *member, t int64) {
+		if rivals != nil {
+			if _, found := rivals.Find(m.pushed.Labels, m.id()); found {
+				return
+			}
+		}
+		if !g.opts.Overlaps.heldByOthers(g, m) {
+			b.AddEnd(m.series, t)
+		}
+	}
+}
