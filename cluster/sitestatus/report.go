@@ -19,6 +19,8 @@ type Report struct {
 	KeepsGroupsUntil time.Time `json:"keepsGroupsUntil,omitzero"`
 	// LostUntil is set if the primary may have lost samples up to that time before this site could copy them.
 	LostUntil time.Time `json:"lostUntil,omitzero"`
+	// MissedDeletions is set if this site may keep samples that were deleted at the other one.
+	MissedDeletions bool `json:"missedDeletions,omitempty"`
 	// NoPrimary is set if all sites respond, and none is the primary.
 	NoPrimary bool `json:"noPrimary,omitempty"`
 

@@ -40,7 +40,7 @@ func newPromoteCommand(group *kingpin.CmdClause, c *clusterClient) command {
 	c.register(clause)
 	c.confirm.register(clause)
 	clause.Flag("check", "Change nothing, and say whether a failover would work. The exit code is 1 if there are findings.").BoolVar(&p.check)
-	clause.Flag("force", "Replace a live primary although it has a longer retention or rejects this site's credentials, promote a standby that has replicated nothing or has an invalid configuration, or keep the role of a primary whose successor is down.").BoolVar(&c.force)
+	clause.Flag("force", "Replace a live primary although it has a longer retention or rejects this site's credentials, promote a standby that has replicated nothing, has missed deletions or has an invalid configuration, or keep the role of a primary whose successor is down.").BoolVar(&c.force)
 	clause.Flag("now", "Do not catch up first. What is missing is fetched afterwards.").BoolVar(&p.now)
 	clause.Flag("wait", "Show the progress until the node accepts writes. With --no-wait, the switch runs in the background.").Default("true").BoolVar(&c.wait)
 	return command{clause: clause, run: p.run}

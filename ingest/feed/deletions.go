@@ -71,8 +71,8 @@ func Record(at time.Time, d Deletion) []byte {
 	return text
 }
 
-// Since returns the own deletions after the one with a number, and the number of the last one. all is false if some are no longer known.
-func (s *Deletions) Since(number uint64) (recent []Deletion, last uint64, all bool) {
+// Since returns the own deletions after the one with a number, as far as they are known, and the number of the last one.
+func (s *Deletions) Since(number uint64) (recent []Deletion, last uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	first := s.list.Last - uint64(len(s.list.Recent)) // the number before that of the first one in the list
@@ -84,7 +84,34 @@ func (s *Deletions) Since(number uint64) (recent []Deletion, last uint64, all bo
 			recent = append(recent, Deletion{Mint: one.Mint, Maxt: one.Maxt, Matchers: ms})
 		}
 	}
-	return recent, s.list.Last, number >= first
+	return recent, s.list.Last
+}
+
+// Forgotten describes the deletions that a list no longer has: their numbers are up to Through, and they were made before Before.
+type Forgotten struct {
+	Through uint64 `json:"through"`
+	Before  int64  `json:"before"`
+}
+
+// Concerns reports whether a reader has missed some of them. It knows the deletions up to a number, and needs those since a time.
+// The time tells that from a recovery, which skips numbers.
+func (f Forgotten) Concerns(known uint64, since int64) bool {
+	return known < f.Through && since < f.Before
+}
+
+// Forgotten returns which deletions were too old or too many to keep.
+func (s *Deletions) Forgotten() Forgotten {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	recent := s.list.Recent
+	if len(recent) == 0 {
+		return Forgotten{}
+	}
+	f := Forgotten{Through: s.list.Last - uint64(len(recent)), Before: recent[len(recent)-1].At - keepDeletions.Milliseconds()}
+	if len(recent) == maxDeletions {
+		f.Before = recent[0].At + 1
+	}
+	return f
 }
 
 // ContinueAfter makes a list that was reset number its deletions after those that its readers may have seen.

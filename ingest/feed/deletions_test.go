@@ -24,11 +24,11 @@ func TestGoldenDeletions(t *testing.T) {
 		}))))
 	}
 	names := func(since uint64) (list []string, last uint64, all bool) {
-		recent, last, all := s.Since(since)
+		recent, last := s.Since(since)
 		for _, d := range recent {
 			list = append(list, d.Matchers[0].Value)
 		}
-		return list, last, all
+		return list, last, !s.Forgotten().Concerns(since, at.UnixMilli())
 	}
 	add(0, "a")
 	add(time.Hour, "b")
@@ -61,6 +61,17 @@ func TestGoldenDeletions(t *testing.T) {
 	require.Len(t, list, maxDeletions)
 	require.False(t, all)
 	require.Equal(t, uint64(maxDeletions+7), last)
+}
+
+// A recovery skips numbers, which must not look as if a reader had missed deletions.
+func TestRecoveryForgetsNoDeletions(t *testing.T) {
+	s, lastRead := &Deletions{}, time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	s.ContinueAfter(uint64(lastRead.Unix()))
+	require.False(t, s.Forgotten().Concerns(3, lastRead.UnixMilli()))
+
+	matchers := []*labels.Matcher{labels.MustNewMatcher(labels.MatchEqual, "__name__", "a")}
+	require.Empty(t, s.Apply(Record(lastRead.Add(time.Hour), Deletion{Matchers: matchers})))
+	require.False(t, s.Forgotten().Concerns(3, lastRead.UnixMilli()))
 }
 
 func TestMadeLeavesOutRepeatedDeletions(t *testing.T) {

@@ -30,7 +30,8 @@
 // # Deletions
 //
 // Deletions numbers the deletions of the last 30 days. A stamp has the number of the last one, and a report has the later ones.
-// A reader applies them before it reads the changes, so it gets what was written after a deletion.
+// A reader applies them before it reads the changes, so it gets what was written after a deletion. A report says if the reader has
+// missed some.
 //
 // # Cursors
 //

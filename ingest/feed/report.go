@@ -2,7 +2,6 @@ package feed
 
 import (
 	"context"
-	"log/slog"
 	"math"
 	"time"
 
@@ -33,6 +32,8 @@ type Changes struct {
 type Report struct {
 	Changes
 	Deletions []Deletion
+	// MissesDeletions is set if there were others, which are no longer known.
+	MissesDeletions bool
 	// Rewritten has the times in which samples were only removed or downsampled.
 	Rewritten []series.Span
 	// Unknown is set if any time may have changed. Unverified then covers all samples.
@@ -48,7 +49,6 @@ type Reporter struct {
 	// First returns a time before which no node has samples, or math.MinInt64 if that is unknown.
 	First     func(context.Context) int64
 	Deletions *Deletions
-	Logger    *slog.Logger // nil discards logs
 
 	// Clock has the cluster's time; nil is the machine's clock.
 	Clock *wallclock.Clock
@@ -65,11 +65,14 @@ func (r *Reporter) Report(ctx context.Context, since []byte) (Report, error) {
 	if err != nil {
 		return Report{}, err
 	}
-	deletions, last := r.deleted(old)
+	deletions, last := r.Deletions.Since(old.deleted)
 	next := stamp{at: now, stamps: found.Stamps, deleted: last}
 	report := Report{
 		Stamp: next.encode(), Now: now, Changed: changes.JoinClosest(found.Spans),
-		Deletions: deletions, Rewritten: changes.JoinClosest(found.Rewritten), Postponed: found.Postponed,
+		Rewritten: changes.JoinClosest(found.Rewritten), Postponed: found.Postponed,
+	}
+	if old.at != 0 { // A new reader has nothing to delete.
+		report.Deletions, report.MissesDeletions = deletions, r.Deletions.Forgotten().Concerns(old.deleted, old.at)
 	}
 
 	// One lost log is enough: its node may have been read just before it received samples that the others had already reported.
@@ -78,16 +81,4 @@ func (r *Reporter) Report(ctx context.Context, since []byte) (Report, error) {
 		report.Unverified = []series.Span{{Mint: r.First(ctx), Maxt: math.MaxInt64}}
 	}
 	return report, nil
-}
-
-// deleted returns the deletions since a stamp, and the number of the last one. A new reader has nothing to delete.
-func (r *Reporter) deleted(since stamp) (deletions []Deletion, last uint64) {
-	deletions, last, all := r.Deletions.Since(since.deleted)
-	if since.at == 0 {
-		return nil, last
-	}
-	if !all && r.Logger != nil {
-		r.Logger.Warn("A standby of this region was away for so long that it keeps some samples that were deleted here", "since", time.UnixMilli(since.at).UTC())
-	}
-	return deletions, last
 }

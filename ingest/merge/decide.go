@@ -8,6 +8,10 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
+// LateResults is how far before a fork both sites may have rule results of their own, in milliseconds. Rules are evaluated some
+// seconds late, or with a query offset.
+const LateResults = margin
+
 // edit turns this site's history of a series into the merged one.
 type edit struct {
 	corrections chunk.Corrections // without fingerprints
@@ -54,7 +58,11 @@ func (d decider) decide(c class, own, theirs history) *edit {
 	case d.hole != nil:
 		merged = fillGaps(own, theirs)
 	default:
-		merged = slices.Concat(union(own.before(d.fork.Since), theirs.before(d.fork.Since)), d.mergeExclusive(c, own, theirs).from(d.fork.Since))
+		since := d.fork.Since
+		if c.rule != nil {
+			since -= LateResults
+		}
+		merged = slices.Concat(union(own.before(since), theirs.before(since)), d.mergeExclusive(c, own, theirs).from(since))
 	}
 
 	for have, want := range zip(own.within(d.span), merged.within(d.span)) {

@@ -39,8 +39,9 @@ type Hole struct {
 	Groups []catalog.PushedGroup
 	// OnlyPushed leaves out all series but those of this site's pushed groups.
 	OnlyPushed bool
-	// PushInterval is that of the other site's Profile.
+	// PushInterval and MarksPuts are those of the other site's Profile.
 	PushInterval int64
+	MarksPuts    bool
 	// Local reports whether a series describes one site, although the other may have one with the same labels.
 	Local func(series.Labels) bool
 }

@@ -22,6 +22,7 @@ import (
 
 func TestMerge(t *testing.T) {
 	outage := func(winner, _ *site) { winner.profile.Outages = []series.Span{{Mint: at(0), Maxt: at(13)}} }
+	promotion := func(winner, _ *site) { winner.profile.Outages = []series.Span{{Mint: 0, Maxt: at(1)}} }
 	for name, c := range map[string]struct {
 		series              series.Labels
 		winner, loser, want string
@@ -53,6 +54,12 @@ func TestMerge(t *testing.T) {
 			series: recorded, prepare: outage, winner: "0=1 12=1 20=1", loser: "0=1 4=2 8=2 12=2 16=2", want: "0=1 4=2 8=2 12=1 20=1",
 		},
 		"rule with other timestamps": {series: recorded, prepare: outage, winner: "8=1 12=1", loser: "2=2 6=2 10=2", want: "2=2 8=1 12=1"},
+		"rule that both evaluate before the fork": {
+			series: recorded, prepare: promotion, winner: "-10=2 -4=1 0=1 4=1", loser: "-10=2 -6=2 -2=2", want: "-10=2 -4=1 0=1 4=1",
+		},
+		"results that were not copied before the fork": {
+			series: recorded, prepare: promotion, winner: "-14=2 4=1", loser: "-14=2 -10=2 -6=2 -2=2", want: "-14=2 -10=2 -6=2 -2=2 4=1",
+		},
 		"rule of the loser": {
 			series: recorded, prepare: func(winner, _ *site) { winner.profile.RuleGroups = nil }, loser: "4=2 8=2", want: "4=2 8=2",
 		},

@@ -10,8 +10,10 @@ type Profile struct {
 	// Revision rises when the site, as a primary, has changed samples of its own.
 	Revision uint64 `json:"revision,omitempty"`
 	// PushInterval is the time between the repeats of a pushed group.
-	PushInterval int64       `json:"pushInterval,omitempty"`
-	RuleGroups   []RuleGroup `json:"ruleGroups,omitempty"`
+	PushInterval int64 `json:"pushInterval,omitempty"`
+	// MarksPuts says that groups.MarksPut holds for the pushes to all nodes of the site.
+	MarksPuts  bool        `json:"marksPuts,omitempty"`
+	RuleGroups []RuleGroup `json:"ruleGroups,omitempty"`
 	// Outages are the times in which the site evaluated no rules.
 	Outages []series.Span `json:"outages,omitempty"`
 	// Pairs are the values of the label PairLabel that name HA pairs.

@@ -167,8 +167,13 @@ func slots() (all []series.Span) {
 	return all
 }
 
+// passSlots begin before the fork, as a pass does.
+func passSlots() []series.Span {
+	return append([]series.Span{{Mint: forkTime - LateResults, Maxt: forkTime - 1}}, slots()...)
+}
+
 func (s *site) pass(other *site) {
-	for _, slot := range slots() {
+	for _, slot := range passSlots() {
 		require.NoError(s.t, s.mergeSlot(other, slot))
 	}
 }
@@ -202,7 +207,7 @@ var orders = map[string]func(winner, loser *site){
 		loser.pass(winner)
 	},
 	"at once": func(winner, loser *site) {
-		for _, slot := range slots() {
+		for _, slot := range passSlots() {
 			before := *loser
 			require.NoError(loser.t, loser.mergeSlot(winner, slot))
 			require.NoError(winner.t, winner.mergeSlot(&before, slot))

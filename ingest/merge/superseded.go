@@ -18,8 +18,8 @@ import (
 )
 
 // Fill merges one series at a time, and learns of its end from a stale marker. But a site writes none for a series that it has never
-// had. So if a push has added a series at one site, and the other site has then replaced that metric or deleted the group, only the
-// rest of the group shows that the series has ended.
+// had. So if a push has added a series at one site, and the other site has then replaced that metric or the group, or deleted it,
+// only the rest of the group shows that the series has ended.
 
 // pushTimeMetric is a series that every group has until it is deleted.
 const pushTimeMetric = "push_time_seconds"
@@ -30,6 +30,8 @@ type groupMember struct {
 	class  class
 	// pushed is the time of the last real push, ended that of the last stale marker, and alive that of the last value.
 	pushed, ended, alive int64
+	// put is the time of the last PUT, if the series is pushTimeMetric.
+	put int64
 }
 
 func (g *groupMember) metric() string { return string(g.labels.Get(model.MetricNameLabel)) }
@@ -48,8 +50,9 @@ func (m *Merger) EndSuperseded(ctx context.Context, h Hole) error {
 
 	// Each end is merged as if the other site had written a stale marker.
 	var ends []contested
+	knowsPuts := h.MarksPuts && m.opts.Describe().MarksPuts
 	for _, group := range diverged {
-		for fp, t := range supersededIn(group, members) {
+		for fp, t := range supersededIn(group, members, knowsPuts) {
 			marker, err := history{{T: t, V: math.Float64frombits(value.StaleNaN)}}.encode()
 			if err != nil {
 				return fmt.Errorf("encode a stale marker: %w", err)
@@ -124,20 +127,25 @@ func summarize(ls series.Labels, c class, samples history) *groupMember {
 		if c.repeats.intervalAt(s.T) == 0 {
 			member.pushed = s.T
 		}
+
+		// Only an accepted push stores its own time as the value.
+		if groups.MarksPut(s.T) && s.V == float64(s.T)/1000 {
+			member.put = s.T
+		}
 	}
 	return member
 }
 
-// supersededIn returns the series of a group that should have ended, and when.
-func supersededIn(group []series.Fingerprint, members map[series.Fingerprint]*groupMember) map[series.Fingerprint]int64 {
-	var deleted int64
+// supersededIn returns the series of a group that should have ended, and when. Without knowsPuts, each push counts as a POST.
+func supersededIn(group []series.Fingerprint, members map[series.Fingerprint]*groupMember, knowsPuts bool) map[series.Fingerprint]int64 {
+	var deleted, put int64
 	replaced := map[string]int64{} // by metric
 	var candidates []series.Fingerprint
 	for _, fp := range group {
 		switch member := members[fp]; {
 		case member == nil:
 		case member.metric() == pushTimeMetric:
-			deleted = member.ended
+			deleted, put = member.ended, member.put
 		case len(member.class.repeats) == 1: // Otherwise its pushes may be those of another group.
 			replaced[member.metric()] = max(replaced[member.metric()], member.pushed)
 			candidates = append(candidates, fp)
@@ -148,6 +156,9 @@ func supersededIn(group []series.Fingerprint, members map[series.Fingerprint]*gr
 	for _, fp := range candidates {
 		member := members[fp]
 		end := replaced[member.metric()]
+		if knowsPuts {
+			end = max(end, put)
+		}
 		if !member.class.expires { // A group with a TTL also ends at a site that its pushes don't reach.
 			end = max(end, deleted)
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/prometheus/prometheus/promql"
 
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/ingest/merge"
@@ -73,6 +74,7 @@ func (s *stack) mergedUntil() (until int64) {
 // mergeProfile describes the samples that this site generates or elects.
 func (s *stack) mergeProfile() merge.Profile {
 	p := merge.Profile{PushInterval: time.Duration(s.file.Load().Barograph.Push.Interval).Milliseconds()}
+	p.MarksPuts = s.duties.Pairs && s.gate(protocol.MarkedPuts)()
 	if elections := s.pairs.Load(); elections != nil {
 		p.PairLabel, p.Pairs = elections.Clusters()
 	}

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
@@ -223,4 +225,39 @@ func (m *activeSites) expectStory(stories ...story) {
 		}
 	}
 	m.abortIfWrong()
+}
+
+// During a broken link, one site gets another metric of a group. A later PUT to the other site removes it, and a POST does not.
+func TestPushAcrossABrokenLinkReplacesTheGroup(t *testing.T) {
+	testenv.Long(t)
+	withIdlePair(t, func(t *testing.T, m *activeSites) {
+		// The pushes arrive in even and in odd milliseconds.
+		jobs := []string{"PUT0", "POST0", "PUT1", "POST1"}
+		for _, job := range jobs {
+			m.pushAll(http.MethodPut, job, "rows 1\n")
+		}
+		time.Sleep(time.Minute)
+
+		heal := m.sever(m.standby, fromPeer)
+		time.Sleep(30 * time.Second)
+		for _, job := range jobs {
+			m.send(m.primary, http.MethodPost, "/metrics/job/"+job, "errors 1\n")
+		}
+		time.Sleep(2 * time.Minute)
+		for i, job := range jobs {
+			const step = 2 * time.Millisecond
+			time.Sleep(time.Until(time.Now().Truncate(step).Add(step + time.Duration(i/2)*time.Millisecond)))
+			m.send(m.standby, job[:len(job)-1], "/metrics/job/"+job, "rows 2\n")
+		}
+		time.Sleep(time.Minute)
+		heal()
+
+		time.Sleep(10 * time.Minute)
+		for _, site := range m.sites() {
+			n := site.nodes[0]
+			require.Equal(t, []float64{2, 2, 2, 2}, m.valuesOf(n, "rows", time.Now()), site.name)
+			require.Empty(t, m.valuesOf(n, `errors{job=~"PUT."}`, time.Now()), site.name)
+			require.Equal(t, []float64{1, 1}, m.valuesOf(n, `errors{job=~"POST."}`, time.Now()), site.name)
+		}
+	})
 }

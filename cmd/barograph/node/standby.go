@@ -43,7 +43,7 @@ func (s *stack) replicationRoute() route {
 	engine := s.engine
 	s.changes = &feed.Reporter{
 		Clock:   s.clock,
-		Changed: engine.Shards().ChangedSince, Deletions: s.states.deletions, Logger: s.logger,
+		Changed: engine.Shards().ChangedSince, Deletions: s.states.deletions,
 		First: func(ctx context.Context) int64 { return firstSample(ctx, engine, s.clock.Now(), s.retention.Longest()) },
 	}
 	var forOtherSite func(map[string][]byte)

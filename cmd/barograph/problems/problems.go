@@ -198,6 +198,7 @@ var kinds = []kind{
 	{sitesUnmerged, Warning, 5 * time.Minute, 0},
 	{siteDrill, Warning, 0, 0},
 	{newPrimary, Warning, 0, 0},
+	{missedDeletions, Warning, 0, 0},
 	{sitesDiffer, Warning, later, 0},
 	{siteStarved, Warning, 5 * time.Minute, 0},
 	{siteUnshared, Warning, 3 * time.Minute, 0},

@@ -119,6 +119,9 @@ func TestList(t *testing.T) {
 		{"replaced primary", func(k *Known, _, _ *cluster.NodeStatus) {
 			k.Now, k.Status.Standby = now, &cluster.StandbyStatus{Until: now, KeepsGroupsUntil: now.Add(time.Hour)}
 		}, []string{"warning primary-replaced "}, "silences that it lacks at 2026-01-02 04:04:05 UTC"},
+		{"missed deletions", func(k *Known, _, _ *cluster.NodeStatus) {
+			k.Now, k.Status.Standby = now, &cluster.StandbyStatus{Until: now, MissedDeletions: true}
+		}, []string{"warning deletions-missed "}, "may keep their samples"},
 		{"active secondary", func(k *Known, _, _ *cluster.NodeStatus) {
 			k.Now, k.Status.Standby = now, &cluster.StandbyStatus{Active: &sitestatus.Active{Series: 600, OtherSeries: 1000}}
 		}, nil, ""},

@@ -11,14 +11,15 @@ import (
 )
 
 const (
-	primaryDown   = "primary-down"
-	noPrimary     = "no-primary"
-	twoPrimaries  = "two-primaries"
-	sitesUnmerged = "sites-unmerged"
-	siteDrill     = "site-drill"
-	newPrimary    = "primary-replaced"
-	standbyDown   = "standby-down"
-	standbyLags   = "standby-lags"
+	primaryDown     = "primary-down"
+	noPrimary       = "no-primary"
+	twoPrimaries    = "two-primaries"
+	sitesUnmerged   = "sites-unmerged"
+	siteDrill       = "site-drill"
+	newPrimary      = "primary-replaced"
+	missedDeletions = "deletions-missed"
+	standbyDown     = "standby-down"
+	standbyLags     = "standby-lags"
 )
 
 // sites adds what is wrong with the roles of the region's sites.
@@ -122,7 +123,7 @@ func (l *list) rivals(s *cluster.StandbyStatus) {
 	}
 }
 
-// primaryLosses adds what the primary of this site has lost.
+// primaryLosses adds what the primary of this site has lost or forgotten.
 func (l *list) primaryLosses(s *cluster.StandbyStatus) {
 	if !s.KeepsGroupsUntil.IsZero() {
 		l.add(Problem{
@@ -130,6 +131,15 @@ func (l *list) primaryLosses(s *cluster.StandbyStatus) {
 			Text: "Another cluster has replaced the primary, as after the loss of its disks, or a Raft recovery has emptied one of its states. " +
 				"This site will remove the groups and silences that it lacks at " + timeText(s.KeepsGroupsUntil) + ".",
 			Mend: "Before then, restore what the primary lacks from a backup, or promote this site:", Command: l.clusterCommand("promote"),
+		})
+	}
+
+	if s.MissedDeletions {
+		l.add(Problem{
+			ID:      missedDeletions,
+			Text:    "This site has missed deletions that the other one no longer remembers, and may keep their samples.",
+			Mend:    l.throughAdmin("Rebuild it with empty data directories. If it accepts writes, you can repeat the deletions here instead, and then end this problem"),
+			Command: l.clusterCommand("acknowledge-loss"),
 		})
 	}
 

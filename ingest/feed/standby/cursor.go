@@ -51,6 +51,8 @@ type Cursor struct {
 	Deltas bool `json:"deltas,omitempty"`
 	// Rechecked is when the history last entered the backlog because this site had lost samples, in ms.
 	Rechecked int64 `json:"rechecked,omitempty"`
+	// MissedDeletions says that this site may keep samples that were deleted at the other one.
+	MissedDeletions bool `json:"missedDeletions,omitempty"`
 	// Site is zero in the cursors of release 0.4.0 and earlier.
 	Site Site `json:"site,omitzero"`
 }

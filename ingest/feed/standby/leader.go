@@ -138,6 +138,7 @@ func (l *leader) round(ctx context.Context) error {
 	l.plan.learn(func(c Cursor) Cursor {
 		c = c.withDeltas()
 		c.Rechecked = rechecked
+		c.MissedDeletions = c.MissedDeletions || l.peer.MissedDeletions()
 		return c.Learn(changes, l.roundTime, retention)
 	})
 	l.recordLosses()

@@ -42,16 +42,16 @@ func (m Cursor) WithLosses(theirs coverage.Coverage, copied series.Span) Cursor 
 	return m
 }
 
-// AcknowledgeLosses forgets the inherited losses. A standby learns them again until its primary has acknowledged them.
+// AcknowledgeLosses forgets missed deletions and the inherited losses. A standby learns the latter again until its primary has acknowledged them.
 // A promoted site also stops warning of its backlog, but still fetches it if the former primary returns.
 func (c *Cluster) AcknowledgeLosses(ctx context.Context) error {
 	hasBacklog := func(m Cursor) bool { return m.Site.Outstanding && len(m.Uncopied(math.MinInt64)) > 0 }
-	if m := c.state.Cursor(); m.Coverage.Complete() && !hasBacklog(m) { // This needs no quorum.
+	if m := c.state.Cursor(); m.Coverage.Complete() && !hasBacklog(m) && !m.MissedDeletions { // This needs no quorum.
 		return nil
 	}
 
 	_, err := c.Change(ctx, func(m *Cursor) error {
-		m.Coverage = coverage.Coverage{}
+		m.Coverage, m.MissedDeletions = coverage.Coverage{}, false
 		if hasBacklog(*m) {
 			m.Backlog = asUnverified(m.Backlog)
 		}

@@ -30,8 +30,9 @@ type Peer struct {
 	received func(bytes int)
 	// throttled counts the bytes that the rate applies to.
 	throttled atomic.Int64
-	// losses have come with the last changes.
-	losses atomic.Pointer[coverage.Coverage]
+	// losses and missedDeletions have come with the last changes.
+	losses          atomic.Pointer[coverage.Coverage]
+	missedDeletions atomic.Bool
 	// recovered has come with the last catalog.
 	recovered atomic.Int64
 }
@@ -60,6 +61,7 @@ func (p *Peer) Changes(ctx context.Context, stamp []byte) (*wire.Changes, []*fee
 		return nil, nil, err
 	}
 	p.losses.Store(&lost)
+	p.missedDeletions.Store(resp.header.Get(source.MissedDeletionsHeader) != "")
 
 	var changes *wire.Changes
 	var deletions []*feed.Deletion
@@ -79,6 +81,9 @@ func (p *Peer) Changes(ctx context.Context, stamp []byte) (*wire.Changes, []*fee
 		}
 	}
 }
+
+// MissedDeletions reports whether the last changes have lacked deletions that the other site no longer knows.
+func (p *Peer) MissedDeletions() bool { return p.missedDeletions.Load() }
 
 // Losses returns what the other site lacks itself.
 func (p *Peer) Losses(ctx context.Context) (coverage.Coverage, error) {

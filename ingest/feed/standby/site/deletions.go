@@ -19,7 +19,7 @@ func (s *Site) OwnDeletions() []feed.Deletion {
 func (s *Site) deletionsSince(fork standby.Fork) []feed.Deletion {
 	for _, d := range s.opts.Deletions.All() {
 		if d.At >= fork.Until-forkMargin.Milliseconds() { // A deletion is recorded some time after it began.
-			recent, _, _ := s.opts.Deletions.Since(d.Number - 1)
+			recent, _ := s.opts.Deletions.Since(d.Number - 1)
 			return recent
 		}
 	}

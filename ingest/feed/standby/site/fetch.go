@@ -45,6 +45,7 @@ func (s *Site) fetch(ctx context.Context, former *Status) error {
 		learned := m.Learn(changes, began, s.opts.Retention())
 		err := p.commit(ctx, func(next *standby.Cursor) {
 			next.Primary, next.Stamp = former.ID, m.Stamp
+			next.MissedDeletions = next.MissedDeletions || p.peer.MissedDeletions() && !former.Drill
 			next.At, next.Backlog, next.Stored = learned.At, learned.Backlog, learned.Stored
 			next.Site.Merging = standby.Merging{Resigned: former.Resigned, Began: began.UnixMilli(), Stamp: learned.Stamp}
 		})

@@ -230,7 +230,10 @@ func (f *filler) compare(ctx context.Context, peer *standby.Peer, all feed.TimeR
 
 func (f *filler) hole(p piece, other *Status) merge.Hole {
 	local := localSeries(f.opts.Active.SelfJob, f.opts.Active.LoopbackTargets(), other.urls)
-	return merge.Hole{Span: p.Span, Outage: p.outage, Running: p.running, PushInterval: other.Profile.PushInterval, Local: local}
+	return merge.Hole{
+		Span: p.Span, Outage: p.outage, Running: p.running, Local: local,
+		PushInterval: other.Profile.PushInterval, MarksPuts: other.Profile.MarksPuts,
+	}
 }
 
 // copy fills some partitions of a hole, and removes those that are done from left.
@@ -277,7 +280,7 @@ func (f *filler) deleteAgain(ctx context.Context) error {
 	if f.storedAt.IsZero() {
 		return nil
 	}
-	deletions, last, _ := f.opts.Deletions.Since(f.deleted)
+	deletions, last := f.opts.Deletions.Since(f.deleted)
 	for _, d := range deletions {
 		if !d.Overlaps(f.stored) {
 			continue

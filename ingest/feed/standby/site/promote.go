@@ -27,8 +27,8 @@ type RefusedError struct{ error }
 
 // PromoteOptions are the flags of a promotion.
 type PromoteOptions struct {
-	// Force accepts a shorter retention than the primary's, a primary that rejects this site's credentials, or a standby without
-	// samples. At a primary, it outranks the sites that do not respond.
+	// Force accepts a shorter retention than the primary's, missed deletions, a primary that rejects this site's credentials, or a
+	// standby without samples. At a primary, it outranks the sites that do not respond.
 	Force bool
 	// Now skips catching up, as if the primary were down.
 	Now bool
@@ -57,6 +57,10 @@ func (s *Site) Promote(ctx context.Context, o PromoteOptions) error {
 
 // needsForce returns the harm that a promotion would do, or nil.
 func (s *Site) needsForce(v view) error {
+	if s.cursor().MissedDeletions {
+		return errors.New("this site has missed deletions of the other one, so deleted samples would come back; " +
+			"rebuild it with empty data directories, or add --force and repeat the deletions")
+	}
 	primary := v.primary()
 	if primary == nil && v.rejected {
 		return fmt.Errorf("the other site is running, but rejects the credentials of this one, so both could become primaries; "+

@@ -7,10 +7,11 @@ import (
 
 	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/ingest/feed/standby"
+	"github.com/barograph-db/barograph/ingest/merge"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// forkMargin covers rule results and repeats that were written after a fork with timestamps before it.
+// forkMargin covers what was written after a fork with a timestamp before it.
 const forkMargin = time.Minute
 
 // reconcile removes those samples of this standby that have lost against the primary's.
@@ -34,7 +35,7 @@ func (s *Site) reconcile(ctx context.Context, primary *Status) error {
 	if primary.RawRetention > 0 {
 		raw = min(raw, primary.RawRetention)
 	}
-	span := series.Span{Mint: max(p.fork.Since-forkMargin.Milliseconds(), now.Add(-raw).UnixMilli()), Maxt: now.UnixMilli()}
+	span := series.Span{Mint: max(p.fork.Since-merge.LateResults, now.Add(-raw).UnixMilli()), Maxt: now.UnixMilli()}
 	todo := feed.Backlog(nil).With(feed.BacklogRange{Span: span, Unverified: feed.AllPartitions()})
 	if err := p.over(ctx, todo, span.Mint, func(feed.TimeRange) error { return nil }); err != nil {
 		return err

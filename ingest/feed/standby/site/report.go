@@ -38,7 +38,7 @@ func (s *Site) Report() *sitestatus.Report {
 	if s.keepsGroups(m) {
 		r.KeepsGroupsUntil = m.KeepsGroupsUntil().UTC()
 	}
-	r.LostUntil = s.lostUntil(m)
+	r.LostUntil, r.MissedDeletions = s.lostUntil(m), m.MissedDeletions
 
 	if s.active() {
 		s.reportActive(r, m, v)

@@ -225,6 +225,7 @@ func (s *Site) repeatDeletions(ctx context.Context, other *Status) error {
 	return s.change(ctx, func(m *standby.Cursor) error {
 		if m.Primary == other.ID {
 			m.Site.Pair.Deleted = status.Deletions.Through
+			m.MissedDeletions = m.MissedDeletions || status.Deletions.Forgotten.Concerns(pair.Deleted, pair.Since)
 		}
 		return nil
 	})

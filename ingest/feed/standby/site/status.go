@@ -10,6 +10,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/ingest/catalog"
+	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/ingest/feed/standby"
 	"github.com/barograph-db/barograph/ingest/merge"
 	"github.com/barograph-db/barograph/storage/series"
@@ -111,8 +112,9 @@ type Status struct {
 
 // Deletions are those that users have made at a site, up to the one with the number Through.
 type Deletions struct {
-	List    []catalog.Deletion `json:"list,omitempty"`
-	Through uint64             `json:"through"`
+	List      []catalog.Deletion `json:"list,omitempty"`
+	Through   uint64             `json:"through"`
+	Forgotten feed.Forgotten     `json:"forgotten,omitzero"`
 }
 
 // Details is the part of a Status that only decisions need.
@@ -191,6 +193,7 @@ func (s *Site) status(ctx context.Context, q request) Status {
 	if q.DeletedAfter != nil && s.opts.Sync(ctx) == nil {
 		status.Deletions = &Deletions{}
 		status.Deletions.List, status.Deletions.Through = s.opts.Deletions.Made(*q.DeletedAfter, maxSharedDeletions)
+		status.Deletions.Forgotten = s.opts.Deletions.Forgotten()
 	}
 	if s.active() {
 		status.Active, status.Series, status.Digests = true, s.opts.Active.Series(), s.opts.Active.Digests()

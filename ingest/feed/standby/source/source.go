@@ -34,6 +34,9 @@ const PagesHeader = "Barograph-Pages"
 // RecoveredHeader comes with the catalog of a site whose groups a recovery has emptied. It has feed.Deletions.Recovered.
 const RecoveredHeader = "Barograph-Recovered"
 
+// MissedDeletionsHeader comes with changes that lack some deletions. See feed.Report.MissesDeletions.
+const MissedDeletionsHeader = "Barograph-Missed-Deletions"
+
 // Options of a Source. All functions but ForOtherSite are needed.
 type Options struct {
 	// Region is the name of this region.
@@ -137,6 +140,9 @@ func (s *Source) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 
 	lacked.SetHeaders(w.Header())
+	if report.MissesDeletions {
+		w.Header().Set(MissedDeletionsHeader, "true")
+	}
 	out := s.begin(w)
 	for _, d := range report.Deletions {
 		if out.Deleted(d) != nil {
