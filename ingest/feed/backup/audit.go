@@ -16,7 +16,7 @@ const auditInterval = time.Hour
 // audit lists the bucket, and has everything written again that the next manifest would name in vain. A segment keeps its
 // missing objects until the cluster has replaced it, so that a restore reports them otherwise. forget removes them at once.
 func (s *session) audit(ctx context.Context, forget bool) error {
-	exists, err := s.archive.Keys(ctx)
+	exists, err := s.existingKeys(ctx)
 	if err != nil {
 		return fmt.Errorf("list the objects: %w", err)
 	}

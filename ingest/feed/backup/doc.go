@@ -65,6 +65,11 @@
 // The bucket can lose objects too. The writer lists them in the first round of a session, in requested rounds, and hourly, and
 // replaces the segments that lack some. If the cluster lacks those samples as well, rounds are incomplete.
 //
+// # Listings that lag
+//
+// Some buckets list a new object only a while after it can be read. So the writer asks for an object before it calls it missing,
+// and waits until its last manifest is listed: before it writes the next one, and before it reports a requested round as done.
+//
 // # Shared directories
 //
 // A node uploads only if it can read the writer's last manifest. Otherwise it has another configuration, or a directory that

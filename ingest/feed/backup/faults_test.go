@@ -21,6 +21,8 @@ type faults struct {
 	full atomic.Bool
 	// locked protects the files whose names contain some text from deletion.
 	locked atomic.Pointer[string]
+	// lag is how long a new file is left out of listings, as a time.Duration.
+	lag atomic.Int64
 	// hook is called before each operation.
 	hook atomic.Pointer[func(errorfs.Op)]
 }

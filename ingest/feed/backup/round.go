@@ -89,10 +89,18 @@ func (s *session) round(ctx context.Context, interval time.Duration, request *Re
 	if m.Complete = problem == nil && len(m.Missing) == 0; m.Complete {
 		m.CompleteAt = s.cursor.At
 	}
-	if err := s.commit(ctx, m, c, request != nil && request.ResolveFork); err != nil || problem == nil {
+	if err := s.commit(ctx, m, c, request != nil && request.ResolveFork); err != nil {
 		return err
 	}
-	return fmt.Errorf("%w: %w", errIncomplete, problem)
+	if problem != nil {
+		return fmt.Errorf("%w: %w", errIncomplete, problem)
+	}
+
+	// The operator may restore at once, and a restore finds only the backups that are listed.
+	if request != nil {
+		_, err = s.manifests(ctx)
+	}
+	return err
 }
 
 // begin adds the changes since the last round to the backlog, and reports whether some could not be learned yet.

@@ -87,7 +87,7 @@ func (b *Backup) open(ctx context.Context, d *destination, startOver bool) (*ses
 	if err := s.propose(ctx, s.committed.Cursor, s.checkpoint); err != nil {
 		return nil, err
 	}
-	h, err := s.archive.Manifests(ctx)
+	h, err := s.manifests(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -101,9 +101,6 @@ func (b *Backup) open(ctx context.Context, d *destination, startOver bool) (*ses
 	from, origin := s.checkpoint.resume(h, branches, circumstances{location: s.location, writing: b.writing, startOver: startOver})
 	switch origin {
 	case vanished:
-		if _, err := s.archive.Manifest(ctx, from); err == nil {
-			return nil, fmt.Errorf("%s has %s, but does not list it; %w", s.location, s.archive.Path(from.Key), bucket.ErrBucketInEndpoint)
-		}
 		return nil, vanishedError(s.location + " lacks " + s.archive.Path(from.Key))
 	case empty:
 		return s, s.start(ctx, d.bucket)
@@ -243,7 +240,7 @@ func (s *session) commit(ctx context.Context, m archive.Manifest, c *catalog.Cat
 // putManifest adds a manifest to the history. It commits the key first. So a deposed writer writes none, and the next writer
 // recognizes one whose cursor was never committed.
 func (s *session) putManifest(ctx context.Context, m *archive.Manifest, resolve bool) (archive.Entry, error) {
-	h, err := s.archive.Manifests(ctx)
+	h, err := s.manifests(ctx)
 	if err != nil {
 		return archive.Entry{}, err
 	}

@@ -114,6 +114,7 @@ func (s *badDays) run() {
 		event{"lost object", s.loseObject},
 		event{"locked objects", func() { s.faults.locked.Store(new(fmt.Sprintf("%x.", s.rng.IntN(16)))) }},
 		event{"full bucket", func() { s.faults.full.Store(true); while(); s.faults.full.Store(false) }},
+		event{"lagging listings", func() { s.faults.lag.Store(int64(listingTimeout / 2)); while(); s.faults.lag.Store(0) }},
 		event{"vanished mount", func() { s.unmount(); while(); s.mount() }},
 		event{"clock jump", s.jump},
 		event{"clone", func() { s.fork(while) }},

@@ -80,7 +80,8 @@ type testNode struct {
 func newWorld(t *testing.T, nodes int) *world {
 	w := &world{t: t, state: NewState(), fs: vfs.NewMem(), retention: 800 * 24 * time.Hour}
 	w.faults = &faults{}
-	w.settings = Settings{Bucket: bucket.Config{URL: "/backup", FS: errorfs.Wrap(w.fs, w.faults)}, Interval: 5 * time.Minute, Keep: 72 * time.Hour}
+	disk := errorfs.Wrap(laggingFS{w.fs, &w.faults.lag}, w.faults)
+	w.settings = Settings{Bucket: bucket.Config{URL: "/backup", FS: disk}, Interval: 5 * time.Minute, Keep: 72 * time.Hour}
 	require.NoError(t, w.fs.MkdirAll("/backup", 0o700))
 	var err error
 	w.bucket, err = bucket.Open(bucket.Config{URL: "/backup", FS: w.fs})

@@ -100,6 +100,19 @@ func (a *Archive) Keys(ctx context.Context) (map[string]bool, error) {
 	return keys, nil
 }
 
+// Has reports whether an object exists. Unlike a listing, which may lag, it finds one that has just been written.
+func (a *Archive) Has(ctx context.Context, key string) (bool, error) {
+	const noBytes = 0 // The response is enough.
+	_, err := a.bucket.Get(ctx, a.Path(key), noBytes)
+	switch {
+	case errors.Is(err, bucket.ErrNotFound):
+		return false, nil
+	case err == nil, errors.Is(err, bucket.ErrTooLarge), errors.Is(err, bucket.ErrArchived):
+		return true, nil
+	}
+	return false, err
+}
+
 func checksum(data []byte) string {
 	sum := sha256.Sum256(data)
 	return hex.EncodeToString(sum[:])

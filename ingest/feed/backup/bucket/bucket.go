@@ -34,7 +34,7 @@ type Bucket interface {
 	// Get returns an object. The error wraps ErrNotFound if there is none, and ErrTooLarge if it exceeds maxBytes.
 	Get(ctx context.Context, key string, maxBytes int64) ([]byte, error)
 	// List yields all keys that begin with prefix, in no particular order. It ends after an error. Objects may be
-	// deleted during the iteration.
+	// deleted during the iteration. Some servers list a new object only a while after Get finds it.
 	List(ctx context.Context, prefix string) iter.Seq2[string, error]
 	// Dirs returns the sorted names of the directories directly below the directory prefix, without prefix or slashes.
 	// The empty prefix is the root. A directory may still be returned after its last object was deleted.
