@@ -7,9 +7,11 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/storage/scope"
 )
 
@@ -18,6 +20,24 @@ var errNotHere = errors.New("this node does not support the request")
 
 // ErrRefused is wrapped by a function of Admin that can't act in the current state of the cluster. It is answered with 503.
 var ErrRefused = errors.New("request refused")
+
+// AheadError is returned by Admin.Delete if it has deleted samples only up to the present, although there may be later ones.
+type AheadError struct {
+	// Newest is the timestamp of the last sample that is left. It is zero if Err has prevented the search for such samples.
+	Newest time.Time
+	Err    error
+}
+
+// Error says when to repeat the deletion.
+func (e *AheadError) Error() string {
+	const deleted = "the samples up to the present are deleted, but "
+	if e.Err != nil {
+		return deleted + "any that are ahead of the clock remain, and the search for them has failed; " +
+			"repeat the request later, or set end to the present: " + e.Err.Error()
+	}
+	passed := e.Newest.Truncate(time.Second).Add(time.Second)
+	return deleted + "some that are ahead of the clock remain; repeat the request after " + passed.UTC().Format(time.RFC3339)
+}
 
 func (a *API) deleteSeries(r request) (response, error) {
 	if a.opts.Admin.Delete == nil {
@@ -44,14 +64,37 @@ func (a *API) deleteSeries(r request) (response, error) {
 		// The storage rejects this, but would accept it with the scope's matchers.
 		return response{}, badParam("match[]", errors.New("delete needs at least one matcher"))
 	}
-	return a.act(r, func(ctx context.Context) error {
+
+	// Samples that one selector leaves do not keep the others from being deleted.
+	var left []*AheadError
+	_, err = a.act(r, func(ctx context.Context) error {
 		for _, ms := range sets {
-			if err := a.opts.Admin.Delete(ctx, mint, maxt, own.Restrict(ms)...); err != nil {
+			err := a.opts.Admin.Delete(ctx, mint, maxt, own.Restrict(ms)...)
+			if ahead, ok := errors.AsType[*AheadError](err); ok {
+				left = append(left, ahead)
+			} else if err != nil {
 				return err
 			}
 		}
 		return nil
 	})
+	if err != nil {
+		return response{}, err
+	}
+	return response{}, aheadFailure(r.Context(), left)
+}
+
+// aheadFailure returns the error of a deletion whose selectors have left samples, or nil if none has.
+func aheadFailure(ctx context.Context, left []*AheadError) error {
+	if len(left) == 0 {
+		return nil
+	}
+	if i := slices.IndexFunc(left, func(e *AheadError) bool { return e.Err != nil }); i >= 0 {
+		return fail(unavailable, &AheadError{Err: querier.Conceal(ctx, left[i].Err)})
+	}
+
+	// Clients and proxies would retry a 503 at once, and delete new samples each time.
+	return fail(execution, slices.MaxFunc(left, func(a, b *AheadError) int { return a.Newest.Compare(b.Newest) }))
 }
 
 func (a *API) cleanTombstones(r request) (response, error) {

@@ -167,15 +167,30 @@ func (n *Node) atPrimary(r *http.Request) string {
 // eraser deletes the samples of matching series in a span of time.
 type eraser func(ctx context.Context, mint, maxt int64, ms ...*labels.Matcher) error
 
-// deleteSeries deletes samples, and has the standbys of this region do the same.
+// deleteSeries deletes samples, and has the standbys of this region do the same. It returns an *api.AheadError if it has deleted them
+// only up to the present, although there may be later ones.
 func (s *stack) deleteSeries(ctx context.Context, mint, maxt int64, ms ...*labels.Matcher) error {
 	s.deleting.Add(1)
 	defer s.deleting.Add(-1)
 	began := s.clock.Now() // A backup that is written during the deletion may already lack the samples.
+
+	// A standalone node could delete the later samples too, but it keeps them while its copies do. Otherwise a repeat that comes too
+	// early would find nothing, and succeed.
+	ahead := s.checkAhead(ctx, began, series.Span{Mint: mint, Maxt: maxt}, ms)
+	if ahead != nil {
+		maxt = s.clock.Now().UnixMilli()
+		if mint > maxt {
+			return ahead
+		}
+	}
+
 	if err := s.erase(ctx, mint, maxt, ms...); err != nil {
 		return err
 	}
-	return s.replication.RecordDeletion(ctx, began, feed.Deletion{Mint: mint, Maxt: maxt, Matchers: ms})
+	if err := s.replication.RecordDeletion(ctx, began, feed.Deletion{Mint: mint, Maxt: maxt, Matchers: ms}); err != nil || ahead == nil {
+		return err
+	}
+	return ahead
 }
 
 // isDeleting reports whether samples may be missing because of a deletion that is not recorded yet.
