@@ -44,11 +44,10 @@ const (
 //
 // The series must be sorted by series.Compare, and their chunks by MinT. Backfill neither modifies nor keeps them.
 //
-// Unless displaced is nil, it gets the number of samples that are left out because they overlap a window, apart from those that the
-// window evidently has. It may be called several times for one series.
-func (db *DB) Backfill(ctx context.Context, all []chunk.Series, displaced func(series.Fingerprint, int64)) (info ImportInfo, err error) {
+// Unless leftOut is nil, it gets the counts of what is lost. It may be called several times for one series.
+func (db *DB) Backfill(ctx context.Context, all []chunk.Series, leftOut func(series.Fingerprint, chunk.LeftOut)) (info ImportInfo, err error) {
 	rules := importRules()
-	rules.displaced = displaced
+	rules.leftOut = leftOut
 	b, err := db.newBackfill(&info, db.opts.Clock.Now(), rules)
 	if err != nil {
 		return info, err
@@ -92,8 +91,8 @@ type backfillRules struct {
 	maxWidth int64
 	// take is called for the memory of this node's own samples. It may be nil.
 	take func(bytes int64) error
-	// displaced is the argument of Backfill. It may be nil.
-	displaced func(series.Fingerprint, int64)
+	// leftOut is the argument of Backfill. It may be nil.
+	leftOut func(series.Fingerprint, chunk.LeftOut)
 }
 
 // importRules returns the rules of Backfill.
@@ -349,20 +348,25 @@ func (b *backfill) collect(ctx context.Context, p period, s chunk.Series, own []
 	return err
 }
 
-// missing returns the chunks that a series adds to this node's own, and reports its displaced samples.
+// missing returns the chunks that a series adds to this node's own, and reports the samples that are left out.
 func (b *backfill) missing(s chunk.Series, own []chunk.Chunk, comparison *chunk.Comparison) (missing []chunk.Chunk, err error) {
-	missing, comparison.Displaced = s.Chunks, 0
+	missing, comparison.LeftOut = s.Chunks, chunk.LeftOut{}
 	if len(own) > 0 || b.within != series.Always() {
 		missing, err = comparison.Missing(s.Chunks, own)
 	}
-	if err != nil || b.displaced == nil {
+	if err != nil || b.leftOut == nil {
 		return missing, err
 	}
 
 	// The series may bring the window itself. A repeat then finds the same samples in both ways.
 	among, err := chunk.DisplacedAmong(s.Chunks)
-	if samples := max(among, comparison.Displaced); samples > 0 {
-		b.displaced(s.Fingerprint, samples)
+	if err != nil {
+		return nil, err
+	}
+	replaced, err := chunk.ReplacedBy(s.Chunks, own)
+	comparison.Displaced, comparison.Replaced = max(among, comparison.Displaced), max(replaced, comparison.Replaced)
+	if comparison.LeftOut != (chunk.LeftOut{}) {
+		b.leftOut(s.Fingerprint, comparison.LeftOut)
 	}
 	return missing, err
 }

@@ -34,9 +34,9 @@ func displacedBy(t *testing.T, imports ...chunk.Series) (displaced int64) {
 
 	for _, s := range imports {
 		displaced = 0
-		_, err := db.Backfill(t.Context(), []chunk.Series{s}, func(fp series.Fingerprint, samples int64) {
+		_, err := db.Backfill(t.Context(), []chunk.Series{s}, func(fp series.Fingerprint, n chunk.LeftOut) {
 			require.Equal(t, s.Fingerprint, fp)
-			displaced += samples
+			displaced += n.Displaced
 		})
 		require.NoError(t, err)
 	}

@@ -22,6 +22,7 @@ const (
 // The version that each feature of this release needs.
 const (
 	NormalizedForwarding = Release090 // Nodes validate and normalize histograms before they forward them.
+	CheckedImports       = Release090 // Replicas say which samples of an import conflict with theirs, and what their size limits keep.
 )
 
 // TooOld follows the name of a site or a region that is refused.

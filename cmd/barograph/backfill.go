@@ -43,7 +43,8 @@ func rulesBackfillCommand(parent *kingpin.CmdClause) command {
 	clause.Flag("owner", "Owner of the groups on the server, if a user with a scope has loaded them. It determines the evaluation timestamps, "+
 		"but not the scope, which is that of your credentials.").StringVar(&b.owner)
 	clause.Flag("window", "Time range that each query to the server covers.").Default("2h").DurationVar(&b.window)
-	clause.Flag("allow-missing", "Continue where the server reports that it lacks samples.").BoolVar(&b.allowMissing)
+	clause.Flag("allow-missing", "Continue where the server reports that it lacks samples, and exit with 0 even if it keeps other values in place of some results.").
+		BoolVar(&b.allowMissing)
 	clause.Arg("file", "Rule files.").Required().StringsVar(&b.files)
 	return command{clause: clause, run: b.run}
 }
@@ -98,13 +99,20 @@ func (b *backfiller) run(s streams) error {
 	reached, err := job.Run(ctx)
 	endBar()
 
-	fmt.Fprintf(s.out, "wrote %d samples of %d evaluations in %s\n", b.store.stored, bar.sent.Load(), time.Since(bar.start).Round(time.Millisecond))
+	result := b.store.result()
+	stored := b.store.accepted - result.LeftOut()
+	fmt.Fprintf(s.out, "wrote %d samples of %d evaluations in %s\n", stored, bar.sent.Load(), time.Since(bar.start).Round(time.Millisecond))
 	if b.store.expired > 0 {
 		fmt.Fprintf(s.out, "skipped %s that the server's retention rules do not keep\n", counted(b.store.expired, "sample"))
 	}
 	if covered := job.Coverage(); !covered.Complete() {
 		fmt.Fprintf(s.out, "the server lacked samples, so some results may be wrong or missing (%s)\n", causesText(covered))
 	}
+	return errors.Join(reportLeftOut(s, "backfill", result, b.allowMissing), b.outcome(ctx, reached, err))
+}
+
+// outcome returns the error of a backfill that has ended with err, and whose results are stored up to the time reached.
+func (b *backfiller) outcome(ctx context.Context, reached int64, err error) error {
 	if errors.Is(err, backfill.ErrExpired) {
 		return fmt.Errorf("backfill: %w", err)
 	}

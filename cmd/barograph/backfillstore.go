@@ -22,12 +22,16 @@ import (
 // Remote write is closest to how a rule writes: it is cheap for small requests, and the samples reach the server's own
 // remote_write. But the server relabels what it receives that way, unlike the results of rules, and does not say which samples have
 // expired. Where that matters, the results are sent as chunks, which need the same role and keep to the same scope.
+//
+// Only the response to chunks says whether the server keeps other values. So chunks also follow what was sent by remote write.
 type resultStore struct {
-	node   *rulesNode
-	chunks *bulk.Sender // nil if the results are sent by remote write
+	node *rulesNode
+	// onlyChunks is set if remote write is not used. Otherwise chunks is nil if the server cannot check what it has received.
+	onlyChunks bool
+	chunks     *bulk.Sender
 
-	// stored counts the samples that the server has, and expired those that its retention rules do not keep.
-	stored, expired int64
+	// accepted counts the samples that the server has taken, and expired those that its retention rules do not keep.
+	accepted, expired int64
 }
 
 // openResultStore returns the store for results from a time on, which must be closed. config is nil if the user may not read it.
@@ -44,13 +48,16 @@ func openResultStore(ctx context.Context, s streams, node *rulesNode, config *se
 	case err != nil:
 		return nil, fmt.Errorf("backfill: %w", err)
 	case !needsChunks(target, config, time.Since(time.UnixMilli(from))):
+		if target.ChecksReceived {
+			store.chunks = client.NewSender(ctx, bulk.SenderOptions{Retrying: warnOfRetries(s.err), Received: true})
+		}
 		return store, nil
 	}
 
 	if !target.TextAsChunks && (config == nil || len(config.RemoteWrite) > 0) {
 		fmt.Fprintln(s.err, "barograph: note: the results are sent as chunks, which the server does not forward by remote write")
 	}
-	store.chunks = client.NewSender(ctx, bulk.SenderOptions{Retrying: warnOfRetries(s.err)})
+	store.chunks, store.onlyChunks = client.NewSender(ctx, bulk.SenderOptions{Retrying: warnOfRetries(s.err)}), true
 	return store, nil
 }
 
@@ -76,7 +83,7 @@ func (r *resultStore) close() {
 
 // write returns when queries find the series. It fails if the server has dropped or rejected a sample that has not expired.
 func (r *resultStore) write(ctx context.Context, all []prompb.TimeSeries) error {
-	if r.chunks != nil {
+	if r.onlyChunks {
 		return r.writeChunks(all)
 	}
 
@@ -84,18 +91,29 @@ func (r *resultStore) write(ctx context.Context, all []prompb.TimeSeries) error 
 		return err
 	}
 	for _, s := range all {
-		r.stored += int64(len(s.Samples))
+		r.accepted += int64(len(s.Samples))
 	}
 
 	// The configuration may have been reloaded, or another node may have another one.
 	if dropped := r.node.droppedSamples.Load(); dropped > 0 {
-		r.stored -= dropped
+		r.accepted -= dropped
 		return fmt.Errorf("the server's receive_relabel_configs dropped %s, although it had no such rules when the backfill began", counted(dropped, "sample"))
 	}
-	return nil
+	if r.chunks == nil {
+		return nil
+	}
+	return r.sendChunks(all)
 }
 
-func (r *resultStore) writeChunks(all []prompb.TimeSeries) error {
+// result says what the server has left out of the accepted samples.
+func (r *resultStore) result() bulk.Result {
+	if r.chunks == nil {
+		return bulk.Result{}
+	}
+	return r.chunks.Result()
+}
+
+func (r *resultStore) sendChunks(all []prompb.TimeSeries) error {
 	for _, s := range all {
 		encoded, err := encodeResult(s)
 		if err != nil {
@@ -105,10 +123,14 @@ func (r *resultStore) writeChunks(all []prompb.TimeSeries) error {
 			return err
 		}
 	}
-	errs := []error{r.chunks.Flush()}
+	return r.chunks.Flush()
+}
+
+func (r *resultStore) writeChunks(all []prompb.TimeSeries) error {
+	errs := []error{r.sendChunks(all)}
 
 	result := r.chunks.Result()
-	r.stored = result.Samples
+	r.accepted = result.Samples
 	for _, rejected := range result.Rejected {
 		if rejected.ID == ingest.Expired.ID() {
 			r.expired = rejected.Samples

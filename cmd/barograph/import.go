@@ -38,7 +38,7 @@ func importCommand(app *kingpin.Application) command {
 	clause.Flag("format", "Format of the file: auto, text or openmetrics. With auto, a name with .om or .openmetrics means OpenMetrics, and otherwise the content decides.").
 		Default("auto").EnumVar(&format, "auto", "text", "openmetrics")
 	clause.Flag("label", "Label to add to every series. Can be repeated.").PlaceHolder("NAME=VALUE").StringsVar(&extra)
-	clause.Flag("allow-missing", "Exit with 0 even if a Barograph source lacks samples, or if downsampled windows leave no room for some.").BoolVar(&allowMissing)
+	clause.Flag("allow-missing", "Exit with 0 even if a Barograph source lacks samples, or if the server keeps its own values or downsampled windows in place of some.").BoolVar(&allowMissing)
 	dirs.register(clause)
 	from.register(clause)
 	clause.Arg("file", "File to import, optionally compressed with gzip or zstd, or a Pushgateway's response to GET /api/v1/metrics, to push its groups. "+
@@ -85,7 +85,7 @@ type upload struct {
 	labels []string
 	// inParts sends it in several requests.
 	inParts bool
-	// allowMissing only warns of samples that downsampled windows displace.
+	// allowMissing only warns of samples that the server leaves out.
 	allowMissing bool
 }
 
@@ -205,7 +205,10 @@ func uploadFile(s streams, t *target, u upload) error {
 	if err != nil {
 		return err
 	}
-	old := divertOld(req, client, u)
+	chunks, err := newTextChunks(req, client, u)
+	if err != nil {
+		return fmt.Errorf("import: %w", err)
+	}
 
 	endBar := p.show(s.err)
 	resp, err := u.send(client, req)
@@ -213,14 +216,10 @@ func uploadFile(s streams, t *target, u upload) error {
 	if err != nil && resp != nil {
 		err = fmt.Errorf("read the answer: %w", err)
 	}
-	var chunks bulk.Result
-	if old != nil {
-		defer limitMemory(clientMemoryLimit)()
-		var oldErr error
-		chunks, oldErr = old.finish(ctx, s)
-		if err == nil && (resp.OK() || !errors.Is(oldErr, errEndedEarly)) {
-			err = oldErr
-		}
+	defer limitMemory(clientMemoryLimit)()
+	result, chunksErr := chunks.finish(ctx, s, err == nil && resp.OK())
+	if err == nil && (resp.OK() || !errors.Is(chunksErr, errEndedEarly)) {
+		err = chunksErr
 	}
 	if err != nil {
 		if ctx.Err() != nil {
@@ -231,19 +230,23 @@ func uploadFile(s streams, t *target, u upload) error {
 	if !apiclient.Denied(resp.StatusCode) {
 		fmt.Fprintf(s.out, "sent %s in %s\n", size10(p.sent.Load()), time.Since(p.start).Round(time.Millisecond))
 	}
-	return errors.Join(reportImport(s, resp, chunks), u.reportDisplaced(s, chunks))
+	if err := errors.Join(reportImport(s, resp, result), reportLeftOut(s, "import", result, u.allowMissing)); err != nil {
+		return err
+	}
+	return chunks.verify(s, u.allowMissing)
 }
 
-// reportDisplaced fails if downsampled windows have displaced samples, unless the user allows that.
-func (u upload) reportDisplaced(s streams, chunks bulk.Result) error {
-	if chunks.Displaced == 0 {
-		return nil
+// reportLeftOut fails a command if the server has left out samples that it had accepted, unless the user allows that.
+func reportLeftOut(s streams, command string, result bulk.Result, allowMissing bool) error {
+	var errs []error
+	for _, reason := range dirimport.DescribeLeftOut(result) {
+		if allowMissing {
+			fmt.Fprintf(s.err, "warning: the %s lacks %s\n", command, reason)
+		} else {
+			errs = append(errs, fmt.Errorf("%s: the server has left out %s. Add --allow-missing to accept that", command, reason))
+		}
 	}
-	if !u.allowMissing {
-		return fmt.Errorf("import: the server has left out %s. Add --allow-missing to accept that", dirimport.DescribeDisplaced(chunks))
-	}
-	fmt.Fprintf(s.err, "warning: the import lacks %s\n", dirimport.DescribeDisplaced(chunks))
-	return nil
+	return errors.Join(errs...)
 }
 
 // importCounts is the data of the server's response to an import.

@@ -39,6 +39,8 @@ type restorer struct {
 	// The connection to the target.
 	client *apiclient.Client
 	bulk   *bulk.Client
+	// oldestRaw is the time before which it downsamples.
+	oldestRaw int64
 }
 
 func restoreCommand(app *kingpin.Application) command {
@@ -95,6 +97,7 @@ func (c *restorer) connect(ctx context.Context) (t bulk.Target, err error) {
 	if t, err = c.bulk.Describe(ctx); err != nil {
 		return t, fmt.Errorf("the target %s: %w", redact.Text(c.client.URL.String()), err)
 	}
+	c.oldestRaw = t.OldestRaw
 	return t, nil
 }
 
@@ -270,6 +273,10 @@ func (c *restorer) sendSamples(ctx context.Context, s streams, plan *restore.Pla
 	defer limitMemory(clientMemoryLimit)()
 	sender := c.bulk.NewSender(ctx, bulk.SenderOptions{Retrying: warnOfRetries(s.err)})
 	defer sender.Close()
+	var sorter dirimport.Sorter
+	defer func() { _ = sorter.Close() }() // Its file has been deleted already.
+	plan.JoinWith(&sorter, c.oldestRaw)
+
 	p := &progress{total: plan.Read.Samples, start: time.Now(), text: func(n int64) string { return counted(n, "sample") }}
 	endBar := p.show(s.err)
 	losses, err := plan.Run(ctx, sender, func(samples int64) { p.sent.Add(samples) })
@@ -295,8 +302,8 @@ func (c *restorer) sendSamples(ctx context.Context, s streams, plan *restore.Pla
 	if rejected {
 		missing = append(missing, errors.New("the target rejected some samples"))
 	}
-	if result.Displaced > 0 { // This is no failure, since the backup of a downsampled window comes in parts that look the same.
-		fmt.Fprintf(s.err, "warning: the target has left out %s. They are lost unless these windows already have them\n", dirimport.DescribeDisplaced(result))
+	for _, reason := range dirimport.DescribeLeftOut(result) {
+		missing = append(missing, errors.New("the target has left out "+reason))
 	}
 	fmt.Fprintf(s.out, "Restored %s in %s.\n", counted(result.Stored(), "sample"), time.Since(p.start).Round(time.Millisecond))
 	if err == nil && len(c.match) > 0 && result.Samples == 0 && len(result.Rejected) == 0 && len(losses) == 0 {

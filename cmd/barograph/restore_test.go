@@ -200,7 +200,7 @@ func TestRestoreSaysWhatIsMissing(t *testing.T) {
 	r.reject = []bulk.Rejection{{ID: "err-barograph-too-new", Samples: 1}}
 	require.Contains(t, r.restore(1, dir), "the target rejected 1 sample: err-barograph-too-new")
 	r.reject, r.displace = nil, true
-	require.Regexp(t, `warning: the target has left out \d samples? that overlaps? downsampled windows`, r.restore(0, dir))
+	require.Regexp(t, `the target has left out \d samples? that overlaps? downsampled windows`, r.restore(1, dir))
 	r.displace = false
 
 	b.putIncomplete(t, b.newest.Time)

@@ -33,6 +33,8 @@ type Target struct {
 	MaxBodyBytes int64 `json:"maxBodyBytes"`
 	// TextAsChunks is set if the samples of a text import may be sent as chunks, with the same result.
 	TextAsChunks bool `json:"textAsChunks,omitempty"`
+	// ChecksReceived is set if SenderOptions.Received may be used.
+	ChecksReceived bool `json:"checksReceived,omitempty"`
 }
 
 // Result counts the samples of an import. A window counts with its first and its last sample.
@@ -45,10 +47,38 @@ type Result struct {
 	// FirstDisplaced describes the first series with such samples.
 	Displaced      int64  `json:"displaced,omitempty"`
 	FirstDisplaced string `json:"firstDisplaced,omitempty"`
+	// Conflicts describes the Samples that are not stored because the cluster keeps other values for their timestamps.
+	Conflicts Conflicts `json:"conflicts,omitzero"`
+	// Replaced counts the downsampled windows that the Samples have replaced, although these had other samples too. FirstReplaced
+	// describes the first series with such windows.
+	Replaced      int64  `json:"replaced,omitempty"`
+	FirstReplaced string `json:"firstReplaced,omitempty"`
 }
 
+// LeftOut returns the number of accepted samples that the cluster does not have.
+func (r *Result) LeftOut() int64 { return r.Displaced + r.Conflicts.Samples }
+
 // Stored returns the number of accepted samples that the cluster has.
-func (r *Result) Stored() int64 { return r.Samples - r.Displaced }
+func (r *Result) Stored() int64 { return r.Samples - r.LeftOut() }
+
+// Conflicts describes samples that have lost against other values with the same timestamps.
+type Conflicts struct {
+	Samples int64 `json:"samples"`
+	// First describes the first series that has some. Mint and Maxt cover all of them.
+	First string `json:"first"`
+	Mint  int64  `json:"mint"`
+	Maxt  int64  `json:"maxt"`
+}
+
+func (c *Conflicts) add(o Conflicts) {
+	switch {
+	case o.Samples == 0:
+	case c.Samples == 0:
+		*c = o
+	default:
+		c.Samples, c.Mint, c.Maxt = c.Samples+o.Samples, min(c.Mint, o.Mint), max(c.Maxt, o.Maxt)
+	}
+}
 
 // Rejection describes the samples that were rejected for one reason.
 type Rejection struct {
@@ -81,11 +111,19 @@ func (r *Result) rejection(id string) *Rejection {
 	return nil
 }
 
+// AddLeftOut adds the displaced samples, the conflicts and the replaced windows of another result, but not its Samples.
+func (r *Result) AddLeftOut(o Result) {
+	r.Displaced += o.Displaced
+	r.FirstDisplaced = cmp.Or(r.FirstDisplaced, o.FirstDisplaced)
+	r.Conflicts.add(o.Conflicts)
+	r.Replaced += o.Replaced
+	r.FirstReplaced = cmp.Or(r.FirstReplaced, o.FirstReplaced)
+}
+
 // add adds the counts of another result.
 func (r *Result) add(o Result) {
 	r.Samples += o.Samples
-	r.Displaced += o.Displaced
-	r.FirstDisplaced = cmp.Or(r.FirstDisplaced, o.FirstDisplaced)
+	r.AddLeftOut(o)
 	for _, rej := range o.Rejected {
 		switch known := r.rejection(rej.ID); {
 		case known != nil:

@@ -60,8 +60,8 @@ func (c *Client) Describe(ctx context.Context) (Target, error) {
 	return t, nil
 }
 
-// post sends one bundle, once.
-func (c *Client) post(ctx context.Context, body []byte) (Result, error) {
+// post sends one bundle, once. received is SenderOptions.Received.
+func (c *Client) post(ctx context.Context, body []byte, received bool) (Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.url, bytes.NewReader(body))
@@ -69,10 +69,13 @@ func (c *Client) post(ctx context.Context, body []byte) (Result, error) {
 		return Result{}, err
 	}
 	req.Header.Set("Content-Type", ContentType)
+	if received {
+		req.Header.Set(receivedHeader, "true")
+	}
 	// Otherwise a server that rejects the request closes the connection during the upload, and its response is lost.
 	req.Header.Set("Expect", "100-continue")
 	r, err := call[Result](c.http, req)
-	r.FirstDisplaced = printable(r.FirstDisplaced)
+	r.FirstDisplaced, r.FirstReplaced, r.Conflicts.First = printable(r.FirstDisplaced), printable(r.FirstReplaced), printable(r.Conflicts.First)
 	for i := range r.Rejected {
 		rej := &r.Rejected[i]
 		rej.ID, rej.Message, rej.First = printable(rej.ID), printable(rej.Message), printable(rej.First)

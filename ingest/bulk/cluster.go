@@ -11,6 +11,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/ingest/quorum"
 	"github.com/barograph-db/barograph/storage/bundle"
@@ -71,6 +72,11 @@ func (c *Cluster) Import(ctx context.Context, all []chunk.Series) error {
 	return c.replicate(ctx, &payload{series: all, take: func(int64) error { return nil }, maxMemory: c.opts.Limits.Options().DecodedBytes / 2})
 }
 
+// checksImports reports whether every node that may get a request understands receivedHeader, and counts conflicts.
+func (c *Cluster) checksImports() bool {
+	return c.opts.Member == nil || c.peers.AllSupport(protocol.CheckedImports)
+}
+
 // payload is what one request imports.
 type payload struct {
 	series  []chunk.Series          // sorted and valid
@@ -79,8 +85,8 @@ type payload struct {
 	// maxMemory is the estimated memory at which a replica's bundle ends, or 0 if the series have been decoded within the limits.
 	maxMemory int64
 
-	// displaced is set once a quorum has stored the series.
-	displaced displaced
+	// leftOut is set once a quorum has stored the series.
+	leftOut leftOut
 }
 
 // replicate returns nil when a quorum of each shard has the series, and all other replicas have a durable gap.
@@ -116,9 +122,9 @@ func (a *attempt) run(ctx context.Context, p *payload) error {
 	if err != nil {
 		return err
 	}
-	left := make([]displaced, len(shares)) // by node
+	left := make([]leftOut, len(shares)) // by node
 	failed, err := a.fanOut(ctx, groups, storePatience, func(ctx context.Context, node uint16) error {
-		left[node] = displaced{}
+		left[node] = leftOut{}
 		if a.id(node) == a.peers.Self() {
 			return a.storeLocal(ctx, a.order, left[node], func() ([]chunk.Series, error) { return shares[node], nil })
 		}
@@ -133,9 +139,9 @@ func (a *attempt) run(ctx context.Context, p *payload) error {
 		return fmt.Errorf("store the chunks: %w", err)
 	}
 
-	p.displaced = displaced{}
+	p.leftOut = leftOut{}
 	for _, ofNode := range left {
-		p.displaced.mergeReplica(ofNode)
+		p.leftOut.mergeReplica(ofNode)
 	}
 	if len(failed) == 0 {
 		return nil

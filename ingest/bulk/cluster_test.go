@@ -98,7 +98,7 @@ func TestFailedReplicaGetsAGap(t *testing.T) {
 
 func TestImportWaitsForMerges(t *testing.T) {
 	c := &Cluster{opts: ClusterOptions{WaitForMerges: failing}}
-	err := c.storeLocal(t.Context(), order{}, displaced{}, func() ([]chunk.Series, error) {
+	err := c.storeLocal(t.Context(), order{}, leftOut{}, func() ([]chunk.Series, error) {
 		t.Error("the bundle was loaded")
 		return nil, nil
 	})

@@ -37,20 +37,27 @@
 // that has missed both the deletion and the import may repair its gap only after it has carried out the deletion (see
 // package deletions).
 //
-// # Displaced samples
+// # Samples that are left out
 //
-// A downsampled window cannot take samples between its first and its last one. Each replica counts those that it leaves out, and
-// the response has the highest count for each series. They are not rejected, since the window may have them after all: a restore
-// sends parts of a window in several requests. Other nodes are asked for their counts once the cluster has protocol version 12.
+// A downsampled window cannot take samples between its first and its last one, and of two values for one timestamp, all replicas
+// keep the same one (series.Resolve). Each replica counts the displaced and the conflicting samples that it leaves out, and the
+// windows that it gives up for more numerous samples. The response has the highest counts for each series. Nothing is rejected for
+// that, since the client decides whether it is a failure.
+//
+// The write path compares nothing, so a command that has sent text or remote write sends the same samples again as chunks, marked
+// as received. The Handler relabels those like the write path. The replicas then normally find nothing to store, and only count.
 //
 // # Messages
 //
-//	bulk.store   order, then a bundle → reply, then displaced after a success if the order has version 2
+//	bulk.store   order, then a bundle → reply, then counts after a success, unless the order has version 1
 //	bulk.loss    loss → reply
 //
-//	order = version u8 (1 or 2) | uvarint epoch | uvarint deletion
+//	order = version u8 (1 to 3) | uvarint epoch | uvarint deletion
 //	loss  = version u8 (1) | uvarint epoch | varint mint | varint maxt | uvarint count | node 16 bytes...
 //	reply = order of version 1: zeros for success, or else the replica's newer epoch or later deletion
 //
-//	displaced = version u8 (1) | uvarint count | (fingerprint u64, little-endian | uvarint samples)...
+//	counts = version u8 (1 or 2: that of the order, less 1) | uvarint count | entry...
+//	entry  = fingerprint u64, little-endian | uvarint displaced | in version 2: uvarint conflicts | uvarint replaced
+//
+// An order has version 3 once the cluster has protocol.CheckedImports.
 package bulk

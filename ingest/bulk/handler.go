@@ -12,6 +12,7 @@ import (
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/intake"
 	"github.com/barograph-db/barograph/ingest/limit"
+	"github.com/barograph-db/barograph/ingest/relabeling"
 	"github.com/barograph-db/barograph/storage/backoff"
 	"github.com/barograph-db/barograph/storage/bundle"
 	"github.com/barograph-db/barograph/storage/chunk"
@@ -45,6 +46,9 @@ func NewHandler(c *Cluster, in *intake.Intake, opts HandlerOptions) *Handler {
 	if opts.Expiry == nil {
 		opts.Expiry = func() expiry.Policy { return expiry.Policy{} }
 	}
+	if opts.Relabeling == nil {
+		opts.Relabeling = func() *relabeling.Rules { return nil }
+	}
 	return &Handler{cluster: c, in: in, opts: opts, metrics: newHandlerMetrics(opts.Registerer), slots: make(slots, maxRequests)}
 }
 
@@ -61,7 +65,7 @@ func (h *Handler) ServeTarget(w http.ResponseWriter, req *http.Request) {
 	target := Target{
 		ClusterID: h.opts.ClusterID(), Oldest: accepted.Mint, Newest: accepted.Maxt, OldestRaw: now.Add(-h.opts.RawRetention()).UnixMilli(),
 		Retention: h.opts.RetentionText(), MaxBodyBytes: min(h.in.Limits().Options().BodyBytes, bundle.MaxBytes),
-		TextAsChunks: h.opts.TextAsChunks != nil && h.opts.TextAsChunks(),
+		TextAsChunks: h.opts.TextAsChunks != nil && h.opts.TextAsChunks(), ChecksReceived: h.cluster.checksImports(),
 	}
 
 	rules := h.opts.Expiry().Rules
@@ -157,13 +161,19 @@ func (h *Handler) store(q *intake.Request, r *http.Request) (Result, error) {
 			return Result{}, err
 		}
 	}
+	received := r.Header.Get(receivedHeader) == "true"
+	if rules := h.opts.Relabeling(); received && rules != nil {
+		if all, err = v.relabel(rules, scope.Of(r.Context()), all, take); err != nil {
+			return Result{}, err
+		}
+	}
 	if all, err = v.filter(r.Context(), all); err != nil {
 		return Result{}, err
 	}
 	if err := limits.AdmitSamples(r.Context(), int(v.result.Samples)); err != nil {
 		return Result{}, err
 	}
-	if h.opts.Merge != nil && scope.Of(r.Context()) == nil {
+	if h.opts.Merge != nil && !received && scope.Of(r.Context()) == nil {
 		if stored, err := h.opts.Merge(r.Context(), all); stored || err != nil {
 			return v.result, err
 		}
@@ -175,7 +185,7 @@ func (h *Handler) store(q *intake.Request, r *http.Request) (Result, error) {
 		p.encoded = body
 	}
 	err = h.cluster.replicate(r.Context(), p)
-	p.displaced.addTo(&v.result, all)
+	p.leftOut.addTo(&v.result, all)
 	return v.result, h.withoutDetails(r.Context(), err)
 }
 

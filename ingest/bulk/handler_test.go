@@ -277,7 +277,7 @@ func FuzzCorruptChunks(f *testing.F) {
 		require.NoError(t, err)
 		defer db.Close()
 		n := newWorld(t, 1, 0, limit.Options{}).nodes[0]
-		n.handler.cluster.opts.Backfill = func(ctx context.Context, all []chunk.Series, _ func(series.Fingerprint, int64)) error {
+		n.handler.cluster.opts.Backfill = func(ctx context.Context, all []chunk.Series, _ func(series.Fingerprint, chunk.LeftOut)) error {
 			_, err := db.Backfill(ctx, all, nil)
 			return err
 		}

@@ -15,8 +15,10 @@ const (
 	lossMethod  = "bulk.loss"
 
 	messageVersion = 1
-	// countingVersion is that of an order whose sender expects the displaced samples after a successful reply.
-	countingVersion = 2
+	// The sender of an order with one of these versions expects counts after a successful reply: of the displaced samples, or of
+	// everything in chunk.LeftOut.
+	displacedVersion = 2
+	conflictsVersion = 3
 )
 
 var errMessage = errors.New("malformed message of an import")
@@ -35,20 +37,20 @@ func decodeOrder(b []byte) (order, error) {
 	return o, r.End()
 }
 
-// encodeCounting is like encode, but asks for the displaced samples.
-func (o order) encodeCounting() []byte {
+// encodeStore returns the order of storeMethod, in a version that asks for counts.
+func (o order) encodeStore(version byte) []byte {
 	b := o.encode()
-	b[0] = countingVersion
+	b[0] = version
 	return b
 }
 
-// decodeStoreOrder decodes the result of encode or encodeCounting.
-func decodeStoreOrder(b []byte) (_ order, isCounting bool, _ error) {
-	if isCounting = len(b) > 0 && b[0] == countingVersion; isCounting {
-		b = append([]byte{messageVersion}, b[1:]...)
+// decodeStoreOrder decodes the result of encode or encodeStore.
+func decodeStoreOrder(b []byte) (_ order, version byte, _ error) {
+	if len(b) == 0 || b[0] < messageVersion || b[0] > conflictsVersion {
+		return order{}, 0, errMessage
 	}
-	o, err := decodeOrder(b)
-	return o, isCounting, err
+	o, err := decodeOrder(append([]byte{messageVersion}, b[1:]...))
+	return o, b[0], err
 }
 
 // overtaken is the error of a replica that has a newer placement or a later deletion than an import. The other field is zero.

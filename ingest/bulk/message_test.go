@@ -12,22 +12,19 @@ import (
 // FuzzOrder also covers replies, which are encoded as orders.
 func FuzzOrder(f *testing.F) {
 	f.Add(order{epoch: 300, deletion: 7}.encode())
-	f.Add(order{epoch: 1}.encodeCounting())
+	f.Add(order{epoch: 1}.encodeStore(displacedVersion))
+	f.Add(order{epoch: 1}.encodeStore(conflictsVersion))
 
 	f.Fuzz(func(t *testing.T, b []byte) {
-		decoded, isCounting, err := decodeStoreOrder(b)
+		decoded, version, err := decodeStoreOrder(b)
 		if err != nil {
 			return
 		}
 
-		encoded := decoded.encode()
-		if isCounting {
-			encoded = decoded.encodeCounting()
-		}
-		again, isCountingAgain, err := decodeStoreOrder(encoded)
+		again, versionAgain, err := decodeStoreOrder(decoded.encodeStore(version))
 		require.NoError(t, err)
 		require.Equal(t, decoded, again)
-		require.Equal(t, isCounting, isCountingAgain)
+		require.Equal(t, version, versionAgain)
 	})
 }
 

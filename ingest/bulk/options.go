@@ -10,6 +10,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/ingest/limit"
+	"github.com/barograph-db/barograph/ingest/relabeling"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/expiry"
 	"github.com/barograph-db/barograph/storage/series"
@@ -20,9 +21,9 @@ type ClusterOptions struct {
 	Peers peers.Peers
 	// Member is nil on a standalone node.
 	Member Member
-	// Backfill durably stores the samples of sorted series that this node lacks. It does not modify them. It calls displaced with
-	// the number of samples that it leaves out because they overlap a downsampled window.
-	Backfill func(ctx context.Context, all []chunk.Series, displaced func(series.Fingerprint, int64)) error
+	// Backfill durably stores the samples of sorted series that this node lacks. It does not modify them. It calls leftOut with
+	// the numbers of samples that it neither stores nor has.
+	Backfill func(ctx context.Context, all []chunk.Series, leftOut func(series.Fingerprint, chunk.LeftOut)) error
 	// WaitForMerges returns when the storage has caught up enough to take more parts. It may be nil.
 	WaitForMerges func(context.Context) error
 	// Limits accounts for the memory of the bundles that other nodes send.
@@ -61,6 +62,8 @@ func (standalone) AfterDeletion(_ context.Context, _ uint64, f func(uint64) erro
 type HandlerOptions struct {
 	// TextAsChunks returns Target.TextAsChunks; nil means false.
 	TextAsChunks func() bool
+	// Relabeling returns the rules that the write path applies to received samples, if any. It may be nil.
+	Relabeling func() *relabeling.Rules
 	// ClusterID returns the ID of the cluster.
 	ClusterID func() string
 	// Standby says that the node belongs to a standby, which accepts no imports.

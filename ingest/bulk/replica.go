@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/storage/bundle"
 	"github.com/barograph-db/barograph/storage/chunk"
@@ -21,7 +22,7 @@ const (
 )
 
 // storeLocal stores series on this node. load is called when there is memory for them. It adds what it leaves out to left.
-func (c *Cluster) storeLocal(ctx context.Context, o order, left displaced, load func() ([]chunk.Series, error)) error {
+func (c *Cluster) storeLocal(ctx context.Context, o order, left leftOut, load func() ([]chunk.Series, error)) error {
 	if c.opts.WaitForMerges != nil {
 		if err := c.opts.WaitForMerges(ctx); err != nil {
 			return err
@@ -94,13 +95,18 @@ func (c *Cluster) recordLocal(ctx context.Context, coordinator placement.NodeID,
 	return c.checkEpoch(l.epoch) // A copy may have begun from a node whose gap was unknown.
 }
 
-func (c *Cluster) storeRemote(ctx context.Context, to placement.NodeID, o order, body []byte, left displaced) error {
+func (c *Cluster) storeRemote(ctx context.Context, to placement.NodeID, o order, body []byte, left leftOut) error {
 	s, err := c.peers.Open(ctx, to, storeMethod)
 	if err != nil {
 		return err
 	}
 	defer s.Close()
-	if err = s.Send(o.encodeCounting()); err == nil {
+
+	version := byte(displacedVersion)
+	if c.peers.AllSupport(protocol.CheckedImports) {
+		version = conflictsVersion
+	}
+	if err = s.Send(o.encodeStore(version)); err == nil {
 		err = s.Send(body)
 	}
 	if err != nil && !errors.Is(err, io.EOF) { // After io.EOF, Recv returns the handler's response.
@@ -118,7 +124,7 @@ func (c *Cluster) storeRemote(ctx context.Context, to placement.NodeID, o order,
 	if err != nil {
 		return err
 	}
-	return left.addEncoded(counts)
+	return left.addEncoded(counts, version)
 }
 
 func (c *Cluster) serveStore(ctx context.Context, _ rpc.Identity, s rpc.Stream) error {
@@ -126,13 +132,13 @@ func (c *Cluster) serveStore(ctx context.Context, _ rpc.Identity, s rpc.Stream) 
 	if err != nil {
 		return err
 	}
-	o, isCounting, err := decodeStoreOrder(msg)
+	o, version, err := decodeStoreOrder(msg)
 	if err != nil {
 		return &rpc.Error{Code: rpc.Invalid, Text: err.Error()}
 	}
 	memory := c.opts.Limits.Hold()
 	defer memory.Release()
-	left := displaced{}
+	left := leftOut{}
 	outcome := c.storeLocal(ctx, o, left, func() ([]chunk.Series, error) {
 		body, err := s.Recv(nil)
 		if err != nil {
@@ -145,10 +151,10 @@ func (c *Cluster) serveStore(ctx context.Context, _ rpc.Identity, s rpc.Stream) 
 	if err != nil {
 		return err
 	}
-	if err := s.Send(reply); err != nil || outcome != nil || !isCounting {
+	if err := s.Send(reply); err != nil || outcome != nil || version < displacedVersion {
 		return err
 	}
-	return s.Send(left.encode())
+	return s.Send(left.encode(version))
 }
 
 func (c *Cluster) recordRemote(ctx context.Context, to placement.NodeID, l loss) error {

@@ -39,6 +39,9 @@ type SenderOptions struct {
 	Retrying func(err error)
 	// RetryTimeout is how long a request is retried after its first failure; default 5 minutes, so that a node can restart.
 	RetryTimeout time.Duration
+	// Received says that the server has already accepted the samples as text or by remote write, which cannot tell what is left out.
+	// It then looks for them under the labels that it has given them. That needs Target.ChecksReceived.
+	Received bool
 }
 
 // Sender packs series into bundles, and sends them in the background. It holds at most three batches of about 30 MiB.
@@ -194,7 +197,7 @@ func (s *Sender) post(body []byte) (result Result, _ error) {
 
 	retries := httpretry.Budget{Timeout: s.opts.RetryTimeout, Delays: retryBackoff, Retrying: s.retrying}
 	err := retries.Do(s.ctx, func() (err error) {
-		result, err = s.client.post(s.ctx, body)
+		result, err = s.client.post(s.ctx, body, s.opts.Received)
 		return err
 	})
 	if err != nil && s.ctx.Err() == nil {

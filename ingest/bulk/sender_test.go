@@ -49,7 +49,7 @@ func TestDescribe(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, Target{
 			ClusterID: "id", Oldest: now.Add(-testRetention).UnixMilli(), OldestRaw: now.Add(-24 * time.Hour).UnixMilli(),
-			Newest: now.Add(10 * time.Minute).UnixMilli(), Retention: "1d,5m:30d", MaxBodyBytes: 1000,
+			Newest: now.Add(10 * time.Minute).UnixMilli(), Retention: "1d,5m:30d", MaxBodyBytes: 1000, ChecksReceived: true,
 		}, got)
 	})
 }

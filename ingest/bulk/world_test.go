@@ -47,8 +47,8 @@ type node struct {
 	deletion uint64
 	samples  map[string]int // how often each sample was stored
 	losses   map[placement.NodeID]series.Span
-	// displaces is the number of samples of each series that the node reports as displaced.
-	displaces int64
+	// leavesOut is what the node reports of each series.
+	leavesOut chunk.LeftOut
 	// onStore and onLoss are called first, without the lock; they may be nil.
 	onStore func(context.Context) error
 	onLoss  func() error
@@ -129,10 +129,10 @@ func (n *node) AfterDeletion(_ context.Context, number uint64, f func(uint64) er
 	return f(n.LastDeletion())
 }
 
-func (n *node) store(ctx context.Context, all []chunk.Series, displaced func(series.Fingerprint, int64)) error {
-	if n.displaces > 0 {
+func (n *node) store(ctx context.Context, all []chunk.Series, leftOut func(series.Fingerprint, chunk.LeftOut)) error {
+	if n.leavesOut != (chunk.LeftOut{}) {
 		for _, s := range all {
-			displaced(s.Fingerprint, n.displaces)
+			leftOut(s.Fingerprint, n.leavesOut)
 		}
 	}
 	if n.onStore != nil {

@@ -19,5 +19,5 @@
 //
 // The response is JSON with the counts of written items, and of rejected ones by reason.
 //
-// `barograph import` uses the same parser to take old samples out of a text, which it sends as chunks (filter.go).
+// `barograph import` uses the same parser to send the samples of a text as chunks, and to take the old ones out of it (filter.go).
 package textimport

@@ -16,14 +16,12 @@ const (
 	placeholder       = "#"
 )
 
-// Filter takes the samples of a time range out of a text, for a client that sends those as chunks. It leaves every line that it
-// cannot take as it is, so that the server reports the errors.
+// Filter reads the samples of a text for a client that sends them as chunks, and takes those of a time range out of it. It leaves
+// every line that it cannot read as it is, so that the server reports the errors.
 type Filter struct {
 	text  *bufio.Reader
 	span  series.Span
 	state importer // only for the format, the type of the current family and the extra labels
-	// anyTaken is set if the first piece has a sample in the span.
-	anyTaken bool
 }
 
 // NewFilter reads the first piece of a text in UTF-8. The content type and the extra labels are those of the request.
@@ -48,27 +46,15 @@ func NewFilter(text io.Reader, contentType string, extraLabels []string, span se
 	if f.state.unsaid {
 		f.state.openMetrics = looksOpenMetrics(piece, whole)
 	}
-
-	for line := range bytes.Lines(piece) {
-		if _, _, f.anyTaken = f.parse(f.trim(line)); f.anyTaken {
-			break
-		}
-	}
 	return f, nil
 }
 
 // OpenMetrics reports the format of the text.
 func (f *Filter) OpenMetrics() bool { return f.state.openMetrics }
 
-// Worthwhile reports whether the text has a sample in the time range near its beginning.
-func (f *Filter) Worthwhile() bool { return f.anyTaken }
-
-// KeepBefore leaves the samples before a time in the text.
-func (f *Filter) KeepBefore(t int64) { f.span.Mint = max(f.span.Mint, t) }
-
-// Run passes the samples in the time range to take, and copies the rest of the text, with a placeholder for each of their lines.
-// The labels are valid during the call.
-func (f *Filter) Run(rest io.Writer, take func(series.Labels, series.Sample) error) error {
+// Run passes the samples in the time range to take, and copies the rest of the text, with a placeholder for each of their lines. It
+// passes the other samples that have a timestamp to kept. The labels are valid during the calls.
+func (f *Filter) Run(rest io.Writer, take, kept func(series.Labels, series.Sample) error) error {
 	out := bufio.NewWriter(rest)
 	var last seriesText
 	for continued := false; ; {
@@ -79,7 +65,7 @@ func (f *Filter) Run(rest io.Writer, take func(series.Labels, series.Sample) err
 		}
 
 		if !continued && !tooLong && !f.state.ended {
-			taken, err := f.takeLine(f.trim(line), &last, take)
+			taken, err := f.takeLine(f.trim(line), &last, take, kept)
 			if err != nil {
 				return err
 			}
@@ -107,7 +93,7 @@ type seriesText struct {
 	labels series.Labels
 }
 
-func (f *Filter) takeLine(line []byte, last *seriesText, take func(series.Labels, series.Sample) error) (bool, error) {
+func (f *Filter) takeLine(line []byte, last *seriesText, take, kept func(series.Labels, series.Sample) error) (bool, error) {
 	im := &f.state
 	if len(line) > 0 && line[0] == '#' {
 		_ = im.comment(line) // The server reports it.
@@ -131,6 +117,11 @@ func (f *Filter) takeLine(line []byte, last *seriesText, take func(series.Labels
 		}
 		last.text = append(last.text, text...)
 	}
+
+	// Chunks cannot carry an exemplar.
+	if s.t < f.span.Mint || s.t > f.span.Maxt || len(s.exemplar) > 0 {
+		return false, kept(last.labels, series.Sample{T: s.t, V: s.v})
+	}
 	return true, take(last.labels, series.Sample{T: s.t, V: s.v})
 }
 
@@ -142,7 +133,7 @@ func (f *Filter) trim(line []byte) []byte {
 	return line
 }
 
-// parse returns the series and the sample of a line, and whether that is one to take. Chunks cannot carry an exemplar.
+// parse returns the series and the sample of a line, and whether that is valid and has a timestamp.
 func (f *Filter) parse(line []byte) (text []byte, _ sample, ok bool) {
 	if len(line) == 0 || line[0] == '#' {
 		return nil, sample{}, false
@@ -152,7 +143,6 @@ func (f *Filter) parse(line []byte) (text []byte, _ sample, ok bool) {
 		return nil, sample{}, false
 	}
 	s, err := parseSample(line[end:], f.state.openMetrics)
-	inSpan := s.timed && f.span.Mint <= s.t && s.t <= f.span.Maxt
 	wrongUnit := !f.state.openMetrics && inSeconds(s.t)
-	return line[:end], s, err == nil && inSpan && !wrongUnit && len(s.exemplar) == 0
+	return line[:end], s, err == nil && s.timed && !wrongUnit
 }

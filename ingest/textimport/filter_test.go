@@ -43,7 +43,7 @@ func filterText(t *testing.T, body []byte, openMetrics bool) (samples []string, 
 	require.NoError(t, f.Run(&left, func(ls series.Labels, s series.Sample) error {
 		samples = append(samples, printSample(ls, s.T, s.V))
 		return nil
-	}))
+	}, func(series.Labels, series.Sample) error { return nil }))
 	return samples, left.Bytes()
 }
 

@@ -44,6 +44,17 @@ func (h *held) displaces(theirs [3]held, needed [3]bool) [3]bool {
 	return [3]bool{inside: !needed[inside] && !h.includes(theirs[inside]), after: !needed[after]}
 }
 
+// isLostTo reports whether their samples replace the window, although they evidently lack some of its own. needed is the result of needs.
+func (h *held) isLostTo(theirs [3]held, needed [3]bool) bool {
+	if h.count == 0 || !needed[inside] {
+		return false
+	}
+	all := theirs[before]
+	all.add(theirs[inside])
+	all.add(theirs[after])
+	return !all.mayInclude(*h)
+}
+
 // includes reports whether other samples are evidently among those of the window: they add up to it, or they are its beginning or
 // its end. In doubt they are not.
 func (h *held) includes(o held) bool {
@@ -140,6 +151,17 @@ func anyOverlapsSum(chunks []Chunk) bool {
 }
 
 func isWindows(c Chunk) bool { return c.Enc == Windows }
+
+// ReplacedBy is Comparison.Replaced for the case that ours may already have their samples beside the windows, which then look
+// replaced already. Both lists are sorted by MinT.
+func ReplacedBy(theirs, ours []Chunk) (int64, error) {
+	if !slices.ContainsFunc(ours, isWindows) || !AnyOverlap(ours) {
+		return 0, nil
+	}
+	m := Comparison{Mint: math.MinInt64, Maxt: math.MaxInt64}
+	_, err := m.Missing(theirs, slices.DeleteFunc(slices.Clone(ours), func(c Chunk) bool { return !isWindows(c) }))
+	return m.Replaced, err
+}
 
 // DisplacedAmong is Comparison.Displaced for the chunks of one copy, whose windows may overlap its other samples. They must be sorted
 // by MinT.

@@ -24,9 +24,8 @@ type Comparison struct {
 	MaxWidth int64
 	// Ignored counts the samples in such windows beyond those that we have.
 	Ignored int64
-	// Displaced counts their samples that are left out because of a window, unless we evidently have them. A window of theirs counts
-	// with its first and its last sample.
-	Displaced int64
+	// LeftOut counts what is lost if the missing chunks are added to ours.
+	LeftOut
 
 	theirs, ours Iterator
 	extents      []Interval
@@ -208,6 +207,9 @@ func (m *Comparison) appendWindows(dst, theirs, ours []Chunk, width int64) ([]Ch
 		}
 		needs := h.needs(byPosition)
 		displaced := h.displaces(byPosition, needs)
+		if h.isLostTo(byPosition, needs) && !anyWithin(finer, window) {
+			m.Replaced++
+		}
 		for _, w := range ws[:n] {
 			at, kept := h.position(w.FirstT, w.LastT), int64(min(w.Count, 2))
 			switch {
@@ -299,6 +301,9 @@ func (m *Comparison) judge(theirs, ours []Chunk) ([]verdict, error) {
 			}
 		}
 		needed := h.needs(byPosition)
+		if h.isLostTo(byPosition, needed) {
+			m.Replaced++
+		}
 		verdicts[i] = verdict{h, window, needed, h.displaces(byPosition, needed)}
 	}
 	return verdicts, it.Err()
@@ -395,8 +400,15 @@ func (m *Comparison) appendSamples(dst, theirs, ours []Chunk, width int64) ([]Ch
 		case anyWithin(dropped, Interval{t, t}), anyWithin(finer, Interval{t, t}.Widen(width)):
 			continue
 		}
-		if !replaces && here != chunkenc.ValNone && m.ours.AtT() == t && series.CompareValues(s, m.ours.Sample()) <= 0 {
-			continue
+		if !replaces && here != chunkenc.ValNone && m.ours.AtT() == t {
+			own := m.ours.Sample()
+			order := series.CompareValues(s, own)
+			if order < 0 && conflicts(s, own) {
+				m.Conflicts++
+			}
+			if order <= 0 {
+				continue
+			}
 		}
 		if err := b.Append(s); err != nil {
 			return dst, err

@@ -20,12 +20,12 @@
 //
 // The state of Prometheus' alerts is sent before the samples. Metadata, exemplars and the catalogs of snapshots follow
 // them. Data that cannot be read or is rejected does not stop the import: it is listed in the error at the end. So is what a
-// Barograph source is known to lack, and what the downsampled windows of the server displace (missing.go).
+// Barograph source is known to lack, and what the server leaves out for its own windows and values (missing.go).
 //
 // An import from a running server also reads what the target already has: to warn if both have scraped the same time (overlap.go),
 // and to undo VictoriaMetrics' rounding where the two meet (seam.go).
 //
 // Nothing is written to the directories. Large write-ahead logs of Prometheus, and Barograph stores whose labels are
-// changed, are sorted through a temporary file. So is each day of a running server (url.go), and so are the old samples of a text
-// import (text.go).
+// changed, are sorted through a temporary file. So is each day of a running server (url.go), and so are the samples of a text
+// import (text.go) and the overlapping parts of a backup (sorter.go).
 package dirimport

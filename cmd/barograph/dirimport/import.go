@@ -222,8 +222,8 @@ func (im *importer) sendSamples(ctx context.Context, extents []extent) error {
 	for _, r := range result.Rejected {
 		im.losses.add("%s that the server rejected: %s: %s: %s", counted(r.Samples, "sample"), r.ID, r.Message, r.First)
 	}
-	if result.Displaced > 0 {
-		im.reportMissing(DescribeDisplaced(result))
+	for _, reason := range DescribeLeftOut(result) {
+		im.reportMissing(reason)
 	}
 	return err
 }

@@ -129,12 +129,24 @@ func isWholePeer(own, other *catalog.Snapshot) bool {
 	return other.ClusterID == own.ClusterID && other.ShardCount == own.ShardCount && other.NodeID != own.NodeID
 }
 
-// DescribeDisplaced says which samples of an import the server has left out because of its downsampled windows.
-func DescribeDisplaced(r bulk.Result) string {
-	verb := "overlap"
-	if r.Displaced == 1 {
-		verb = "overlaps"
+// DescribeLeftOut says what the server has left out although it has accepted the samples, with one phrase for each reason.
+func DescribeLeftOut(r bulk.Result) (reasons []string) {
+	if r.Displaced > 0 {
+		verb := "overlap"
+		if r.Displaced == 1 {
+			verb = "overlaps"
+		}
+		reasons = append(reasons, fmt.Sprintf("%s that %s downsampled windows and cannot be added to them, for example of %s",
+			counted(r.Displaced, "sample"), verb, oneLine(r.FirstDisplaced)))
 	}
-	return fmt.Sprintf("%s that %s downsampled windows and cannot be added to them, for example of %s",
-		counted(r.Displaced, "sample"), verb, oneLine(r.FirstDisplaced))
+	if r.Replaced > 0 {
+		reasons = append(reasons, fmt.Sprintf("the earlier samples of %s that more numerous samples have replaced, for example of %s",
+			counted(r.Replaced, "downsampled window"), oneLine(r.FirstReplaced)))
+	}
+	if c := r.Conflicts; c.Samples > 0 {
+		reasons = append(reasons, fmt.Sprintf("%s whose timestamps already have other values, for example of %s. To replace those values, "+
+			"delete their series with /api/v1/admin/tsdb/delete_series?match[]=SELECTOR&start=%s&end=%s, and run this command again",
+			counted(c.Samples, "sample"), oneLine(c.First), flagTime(c.Mint), flagTime(c.Maxt)))
+	}
+	return reasons
 }

@@ -45,7 +45,7 @@ type Options struct {
 	KeepBounds bool
 	// SamplesOnly leaves out the catalogs of snapshots.
 	SamplesOnly bool
-	// AllowMissing only warns of samples that a source is known to lack, and of those that a downsampled window displaces.
+	// AllowMissing only warns of samples that a source is known to lack, and of those that the server leaves out.
 	AllowMissing bool
 
 	// Out receives the results, and Err the warnings. By default, both are discarded.

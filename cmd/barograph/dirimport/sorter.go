@@ -2,6 +2,7 @@ package dirimport
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -95,4 +96,33 @@ func (s *sorter) read(each func([]chunk.Series) error) error {
 		}
 	}
 	return nil
+}
+
+// Sorter sorts the series of a restore. It implements restore.Sorter, and must be closed.
+type Sorter struct{ pending *sorter }
+
+// Add adds copies of sorted series.
+func (s *Sorter) Add(all []chunk.Series) error {
+	if s.pending == nil {
+		s.pending = newSorter(spool.New(defaultBufferBytes))
+	}
+	return s.pending.add(all)
+}
+
+// Drain passes on each series once, in ascending order and in several pieces, and empties the Sorter.
+func (s *Sorter) Drain(each func([]chunk.Series) error) error {
+	if s.pending == nil {
+		return nil
+	}
+	err := s.pending.read(each)
+	return errors.Join(err, s.Close())
+}
+
+// Close empties the Sorter, and frees its temporary file.
+func (s *Sorter) Close() error {
+	if s.pending == nil {
+		return nil
+	}
+	defer func() { s.pending = nil }()
+	return s.pending.spool.Close()
 }

@@ -16,9 +16,8 @@ import (
 // sampleBytes is the memory of a collected sample, with the room that its slice has to grow.
 const sampleBytes = 60
 
-// OldSamples collects the samples of a text import that are sent as chunks. As text, they would cost the server a part on disk for
-// every two hours that they span. It must be closed.
-type OldSamples struct {
+// TextSamples collects the samples of a text import that are sent as chunks. It must be closed.
+type TextSamples struct {
 	spool *spool.Spool
 	days  map[series.Span]*sorter
 
@@ -27,21 +26,21 @@ type OldSamples struct {
 	limit     int
 }
 
-// OldSpan returns the times whose samples are better sent as chunks. Later ones join those that the server has yet to merge into
-// whole days.
+// OldSpan returns the times whose samples are better sent only as chunks. As text, they would cost the server a part on disk for every
+// two hours that they span. Later ones join those that the server has yet to merge into whole days.
 func OldSpan(now time.Time) series.Span {
 	yesterday := dayOf(now.UnixMilli() - dayMillis)
 	return series.Span{Mint: 0, Maxt: yesterday.Mint - 1}
 }
 
-// NewOldSamples returns an empty collection. See Options.BufferBytes.
-func NewOldSamples(bufferBytes int) *OldSamples {
+// NewTextSamples returns an empty collection. See Options.BufferBytes.
+func NewTextSamples(bufferBytes int) *TextSamples {
 	limit := cmp.Or(bufferBytes, defaultBufferBytes)
-	return &OldSamples{spool: spool.New(limit), days: map[series.Span]*sorter{}, collected: map[string]*[]series.Sample{}, limit: limit}
+	return &TextSamples{spool: spool.New(limit), days: map[series.Span]*sorter{}, collected: map[string]*[]series.Sample{}, limit: limit}
 }
 
 // Add adds a sample. It copies the labels.
-func (o *OldSamples) Add(ls series.Labels, s series.Sample) error {
+func (o *TextSamples) Add(ls series.Labels, s series.Sample) error {
 	samples := o.collected[string(ls)]
 	if samples == nil {
 		samples = new([]series.Sample)
@@ -67,7 +66,7 @@ func (o *OldSamples) Add(ls series.Labels, s series.Sample) error {
 }
 
 // encode turns the collected samples into chunks, by day.
-func (o *OldSamples) encode() (map[series.Span][]chunk.Series, error) {
+func (o *TextSamples) encode() (map[series.Span][]chunk.Series, error) {
 	days := map[series.Span][]chunk.Series{}
 	for key, collected := range o.collected {
 		ls, samples := series.Labels(key), *collected
@@ -89,7 +88,7 @@ func (o *OldSamples) encode() (map[series.Span][]chunk.Series, error) {
 	return days, nil
 }
 
-func (o *OldSamples) sorterOf(day series.Span) *sorter {
+func (o *TextSamples) sorterOf(day series.Span) *sorter {
 	if o.days[day] == nil {
 		o.days[day] = newSorter(o.spool)
 	}
@@ -97,7 +96,7 @@ func (o *OldSamples) sorterOf(day series.Span) *sorter {
 }
 
 // Send sends all samples. Small days share a request.
-func (o *OldSamples) Send(ctx context.Context, to *bulk.Client, opts bulk.SenderOptions) (bulk.Result, error) {
+func (o *TextSamples) Send(ctx context.Context, to *bulk.Client, opts bulk.SenderOptions) (bulk.Result, error) {
 	sender := to.NewSender(ctx, opts)
 	defer sender.Close()
 
@@ -109,7 +108,7 @@ func (o *OldSamples) Send(ctx context.Context, to *bulk.Client, opts bulk.Sender
 }
 
 // each visits the newest day first, and within a day each series once.
-func (o *OldSamples) each(visit func(chunk.Series) error) error {
+func (o *TextSamples) each(visit func(chunk.Series) error) error {
 	last, err := o.encode()
 	if err != nil {
 		return err
@@ -138,4 +137,4 @@ func (o *OldSamples) each(visit func(chunk.Series) error) error {
 }
 
 // Close frees the temporary file.
-func (o *OldSamples) Close() error { return o.spool.Close() }
+func (o *TextSamples) Close() error { return o.spool.Close() }

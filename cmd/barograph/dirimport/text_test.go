@@ -16,10 +16,10 @@ import (
 )
 
 // The server downsamples a day as it arrives, so each series must come once for each day, however little memory there is.
-func TestOldSamplesAreSortedByDay(t *testing.T) {
+func TestTextSamplesAreSortedByDay(t *testing.T) {
 	const seriesCount, days, perDay = 20, 5, 50
 	for _, bufferBytes := range []int{4 << 10, defaultBufferBytes} {
-		old := NewOldSamples(bufferBytes)
+		old := NewTextSamples(bufferBytes)
 		for _, i := range rand.New(rand.NewPCG(1, 2)).Perm(seriesCount * days * perDay) {
 			ls := series.FromLabels(nil, labels.FromStrings("__name__", fmt.Sprint("m", i%seriesCount)))
 			at := int64(i/seriesCount) * dayMillis / perDay

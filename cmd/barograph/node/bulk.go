@@ -14,8 +14,8 @@ import (
 func (s *stack) openBulk(*scope) error {
 	opts := bulk.ClusterOptions{
 		Peers: s.peers, Limits: s.limits, WaitForMerges: s.db.WaitForMerges, Logger: s.logger, Registerer: s.registry,
-		Backfill: func(ctx context.Context, all []chunk.Series, displaced func(series.Fingerprint, int64)) error {
-			_, err := s.db.Backfill(ctx, all, displaced)
+		Backfill: func(ctx context.Context, all []chunk.Series, leftOut func(series.Fingerprint, chunk.LeftOut)) error {
+			_, err := s.db.Backfill(ctx, all, leftOut)
 			return err
 		},
 	}
@@ -29,7 +29,8 @@ func (s *stack) openBulk(*scope) error {
 		ClusterID: s.clusterID, Standby: s.duties.Mirrors, MaxFuture: s.options.Limits.MaxFuture(),
 		Retention: s.retention.Longest, RawRetention: s.retention.Raw,
 		RetentionText: func() string { return s.retention.InForce().Times().String() },
-		Expiry:        s.db.Expiry, Slowdown: s.admission.Slowdown, Merge: s.mergeImport, TextAsChunks: s.textAsChunks, Registerer: s.registry,
+		Expiry:        s.db.Expiry, Slowdown: s.admission.Slowdown, Merge: s.mergeImport, Registerer: s.registry,
+		TextAsChunks: s.textAsChunks, Relabeling: s.relabeling,
 	})
 	s.routes = append(s.routes,
 		route{"GET " + bulk.Path, http.HandlerFunc(h.ServeTarget)},

@@ -421,6 +421,7 @@ paths:
                       retention: {type: string}
                       maxBodyBytes: {type: integer}
                       textAsChunks: {type: boolean, description: The samples of a text import may be sent as chunks.}
+                      checksReceived: {type: boolean, description: The header Barograph-Received is supported.}
                       hidesRules: {type: boolean, description: There are retention rules that the user may not see.}
         default: {$ref: '#/components/responses/Error'}
     post:
@@ -428,6 +429,11 @@ paths:
       operationId: importChunks
       summary: Imports encoded chunks and windows. Samples that the cluster already has are not stored again.
       description: '`barograph import` and `barograph restore` call it. The body is one bundle, which storage/bundle defines.'
+      parameters:
+      - name: Barograph-Received
+        in: header
+        description: The samples have been sent as text or by remote write before, so the series are relabeled in the same way.
+        schema: {enum: ['true']}
       requestBody:
         required: true
         content:
@@ -2635,6 +2641,14 @@ components:
             rejected:
               type: [array, 'null']
               items: {type: object, properties: {id: {type: string}, message: {type: string}, first: {type: string}, samples: {type: integer}}}
+            displaced: {type: integer, description: The accepted samples that are not stored because they overlap a downsampled window.}
+            firstDisplaced: {type: string}
+            replaced: {type: integer, description: The downsampled windows whose samples are lost because the new ones outnumber them.}
+            firstReplaced: {type: string}
+            conflicts:
+              description: The accepted samples that are not stored because their timestamps have other values.
+              type: object
+              properties: {samples: {type: integer}, first: {type: string}, mint: {type: integer}, maxt: {type: integer}}
     Query: {type: string, description: PromQL., examples: [up]}
     Time:
       description: Seconds since 1970 with decimals, or RFC 3339.

@@ -12,6 +12,8 @@
 // removes the samples of each deletion that the cluster carried out after it had read the segment. Deletions therefore never
 // reach the target, and samples that were written again after a deletion are restored.
 //
+// The objects of segments that overlap go through a Sorter instead of a batch, and are sent at the end of their day: see Plan.JoinWith.
+//
 // A Cluster whose backups have forked cannot be opened until Cluster.On has chosen a branch.
 //
 // An object that is missing, corrupt, archived or unreadable is a Loss, and costs only what is in it. If it is a manifest, a list

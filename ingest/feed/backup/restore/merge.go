@@ -36,8 +36,8 @@ func (b *batch) next() chunk.Series {
 // drain empties the batch. It calls send once for each series, in ascending order, with the number of samples that it had
 // before duplicates were removed. The chunks are only valid during the call.
 func (b *batch) drain(send func(s chunk.Series, samples int64) error) error {
-	var joined, compacted, recoded []chunk.Chunk
-	var data []byte
+	var joined []chunk.Chunk
+	var c compactor
 	for heap.Init(b); b.Len() > 0; {
 		s := b.next()
 		joined = append(joined[:0], s.Chunks...)
@@ -46,17 +46,29 @@ func (b *batch) drain(send func(s chunk.Series, samples int64) error) error {
 		}
 		if len(joined) > len(s.Chunks) {
 			chunk.Sort(joined)
-			var err error
-			if compacted, err = chunk.Compact(compacted[:0], joined); err == nil {
-				recoded, data, err = chunk.RecodeInto(recoded[:0], data[:0], compacted)
-			}
-			if s.Chunks = recoded; err != nil {
-				s.Chunks = joined // The target rejects and reports a chunk that cannot be decoded.
-			}
+			s.Chunks = c.compact(joined)
 		}
 		if err := send(s, chunk.CountSamples(joined)); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// compactor merges the chunks that several objects have of a series. It is reused for its memory.
+type compactor struct {
+	compacted, recoded []chunk.Chunk
+	data               []byte
+}
+
+// compact merges chunks that are sorted by MinT. The result is valid until the next call.
+func (c *compactor) compact(joined []chunk.Chunk) []chunk.Chunk {
+	var err error
+	if c.compacted, err = chunk.Compact(c.compacted[:0], joined); err == nil {
+		c.recoded, c.data, err = chunk.RecodeInto(c.recoded[:0], c.data[:0], c.compacted)
+	}
+	if err != nil {
+		return joined // The target rejects and reports a chunk that cannot be decoded.
+	}
+	return c.recoded
 }

@@ -43,6 +43,10 @@ type Plan struct {
 	selectors [][]*labels.Matcher
 	span      series.Span   // of the samples that are sent
 	days      []archive.Day // the newest first
+
+	// These are the arguments of JoinWith.
+	sorter    Sorter
+	oldestRaw int64
 }
 
 // Plan plans the restore into a target that drops samples before oldest.

@@ -36,6 +36,9 @@ type download struct {
 	loss *Loss
 
 	item
+	// overlaps is set if other segments may have samples of the same series for the same timestamps or windows.
+	overlaps bool
+
 	done chan struct{} // closed when data and err are set
 	data []byte
 	err  error
@@ -90,11 +93,12 @@ func (r *run) prefetch(ctx context.Context, g *errgroup.Group, downloads chan<- 
 		if err != nil {
 			return err
 		}
+		overlapping := r.overlapping(segments)
 		for _, it := range r.items(segments) {
 			if err := r.prefetched.Acquire(ctx, it.weight()); err != nil {
 				return err
 			}
-			d := &download{day: day.Start, item: it, done: make(chan struct{})}
+			d := &download{day: day.Start, item: it, overlaps: overlapping[it.segment], done: make(chan struct{})}
 			if err := queue(d); err != nil {
 				return err
 			}
@@ -111,7 +115,11 @@ func (r *run) prefetch(ctx context.Context, g *errgroup.Group, downloads chan<- 
 func (r *run) send(ctx context.Context, downloads <-chan *download) error {
 	day := int64(0)
 	for d := range downloads {
-		if d.day != day || r.memory >= batchBytes {
+		if d.day != day {
+			if err := r.endDay(ctx); err != nil {
+				return err
+			}
+		} else if r.memory >= batchBytes {
 			if err := r.sendBatch(ctx); err != nil {
 				return err
 			}
@@ -123,7 +131,7 @@ func (r *run) send(ctx context.Context, downloads <-chan *download) error {
 		<-d.done
 		err := d.err
 		if err == nil {
-			err = r.decode(d.item, d.data)
+			err = r.decode(d)
 		} else {
 			r.progress(d.Samples)
 		}
@@ -134,13 +142,13 @@ func (r *run) send(ctx context.Context, downloads <-chan *download) error {
 			return err
 		}
 	}
-	return r.sendBatch(ctx)
+	return r.endDay(ctx)
 }
 
-// decode adds what is sent of an object to the batch. A series that cannot be decoded does not cost the others.
-func (r *run) decode(it item, data []byte) error {
-	memory := int64(0)
-	all, err := bundle.Decode(data, func(n int64) error {
+// decode adds what is sent of an object to the batch, or to the Sorter. A series that cannot be decoded does not cost the others.
+func (r *run) decode(d *download) error {
+	it, memory := d.item, int64(0)
+	all, err := bundle.Decode(d.data, func(n int64) error {
 		memory += n
 		return nil
 	})
@@ -154,7 +162,11 @@ func (r *run) decode(it item, data []byte) error {
 		}
 	}
 	r.progress(skipped)
-	if len(kept) > 0 {
+	if d.overlaps {
+		if err := r.sort(kept); err != nil {
+			return err
+		}
+	} else if len(kept) > 0 {
 		r.batch, r.memory = append(r.batch, kept), r.memory+memory
 	}
 	if err != nil {

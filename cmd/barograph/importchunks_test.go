@@ -16,7 +16,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/bulk"
 )
 
-// Old samples of a text are sent as chunks, unless the node would treat those differently. The result is the same.
+// Old samples of a text are sent only as chunks, unless the node would treat those differently. The result is the same.
 func TestImportOldText(t *testing.T) {
 	const days = 20
 	var text strings.Builder
@@ -39,7 +39,7 @@ func TestImportOldText(t *testing.T) {
 		p := serving(t, t.TempDir(), "--storage.retention=1y", "--config.file="+config)
 		var gotChunks atomic.Bool
 		node := watchedBy(t, p, func(_ http.ResponseWriter, r *http.Request) bool {
-			if r.Method == http.MethodPost && r.URL.Path == bulk.Path {
+			if r.Method == http.MethodPost && r.URL.Path == bulk.Path && r.Header.Get("Barograph-Received") == "" {
 				gotChunks.Store(true)
 			}
 			return false
