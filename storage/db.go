@@ -122,6 +122,7 @@ type DB struct {
 		staleLog        bool              // the start has found a log that may have flushed samples
 		line            line              // zero if there is none
 		gone            []keys.Part       // removed from the list, but still on disk
+		sizeDrops       []sizeDrop        // by time, and each reaches less far than the one before
 		waits           map[int64]dayWait // by the start of the day
 		dropped         dropped           // immutable; replaced as a whole
 		reclaimAt       time.Time         // time of the next check for space of dropped shards

@@ -58,22 +58,22 @@ func (db *DB) retainLocked(ctx context.Context, now time.Time) error {
 	}
 	parts := db.parts.snapshot()
 	list := retainedOf(parts)
-	before := func(int64) int64 { return math.MinInt64 }
-	if !db.clockOnTrial() {
-		before = db.expiry(db.opts.Clock.Reached(now))
-	}
+	before := db.expiryAt(now)
 	excess := oversize(list, db.retention.Load().Bytes)
-	folding := db.downsamplePolicy(list, now.UnixMilli())
-	if job, ok := folding.next(list); ok && job.samples && excess > 0 {
+	if excess > 0 && db.downsamplesNext(list, now) {
 		// Downsampling frees space and loses less. It can wait for the rewrite of a day, but not for that of a month.
 		excess = 0
 		db.abandonIf(sizeExceeded, (*longWork).rewritesOnlyWindows)
 	}
+
 	// A part that is only removed from the list would be back after a restart, so each is deleted at once.
 	for _, i := range db.allowed(list, expired(list, before, excess)) {
 		p := parts[i]
 		db.abandonReaderOf(p)
 		db.keptFrom.Store(max(db.keptFrom.Load(), p.Meta().MaxT+1))
+		if list[i].maxT >= before(list[i].width) {
+			db.recordSizeDrop(sizeDrop{at: db.opts.Clock.Now().UnixMilli(), before: list[i].maxT + 1})
+		}
 		db.supersede([]*part{p})
 		if err := db.dropGone(ctx); err != nil {
 			return err
@@ -84,6 +84,21 @@ func (db *DB) retainLocked(ctx context.Context, now time.Time) error {
 		db.metrics.retained.Inc()
 	}
 	return nil
+}
+
+// expiryAt is expiry for a clock that may be wrong.
+func (db *DB) expiryAt(now time.Time) func(width int64) int64 {
+	if db.clockOnTrial() {
+		return func(int64) int64 { return math.MinInt64 }
+	}
+	return db.expiry(db.opts.Clock.Reached(now))
+}
+
+// downsamplesNext reports whether raw samples are due for downsampling.
+func (db *DB) downsamplesNext(parts []retained, now time.Time) bool {
+	policy := db.downsamplePolicy(parts, now.UnixMilli())
+	job, ok := policy.next(parts)
+	return ok && job.samples
 }
 
 // allowed returns those of the expired parts that Options.MayDrop lets go.

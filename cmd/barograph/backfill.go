@@ -122,6 +122,9 @@ func (b *backfiller) outcome(ctx context.Context, reached int64, err error) erro
 		}
 		return fmt.Errorf("backfill: %w; continue with --start=%s", err, time.UnixMilli(reached).UTC().Format(time.RFC3339Nano))
 	}
+	if err := b.store.client.CheckSizeLimit(ctx); err != nil {
+		return fmt.Errorf("backfill: %w", err)
+	}
 	if b.store.expired > 0 {
 		return fmt.Errorf("backfill: %w; the others are stored", backfill.ErrExpired)
 	}

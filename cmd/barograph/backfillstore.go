@@ -25,7 +25,8 @@ import (
 //
 // Only the response to chunks says whether the server keeps other values. So chunks also follow what was sent by remote write.
 type resultStore struct {
-	node *rulesNode
+	node   *rulesNode
+	client *bulk.Client
 	// onlyChunks is set if remote write is not used. Otherwise chunks is nil if the server cannot check what it has received.
 	onlyChunks bool
 	chunks     *bulk.Sender
@@ -36,9 +37,9 @@ type resultStore struct {
 
 // openResultStore returns the store for results from a time on, which must be closed. config is nil if the user may not read it.
 func openResultStore(ctx context.Context, s streams, node *rulesNode, config *serverConfig, from int64) (*resultStore, error) {
-	store := &resultStore{node: node}
-
 	client := bulk.NewClient(node.client.URL, node.client.HTTP)
+	store := &resultStore{node: node, client: client}
+
 	var target bulk.Target
 	err := node.budget("").Do(ctx, func() (err error) {
 		target, err = client.Describe(ctx)

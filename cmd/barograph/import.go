@@ -230,10 +230,11 @@ func uploadFile(s streams, t *target, u upload) error {
 	if !apiclient.Denied(resp.StatusCode) {
 		fmt.Fprintf(s.out, "sent %s in %s\n", size10(p.sent.Load()), time.Since(p.start).Round(time.Millisecond))
 	}
-	if err := errors.Join(reportImport(s, resp, result), reportLeftOut(s, "import", result, u.allowMissing)); err != nil {
-		return err
+	err = reportImport(s, resp, result)
+	if err == nil {
+		err = chunks.verify(ctx, s, u.allowMissing)
 	}
-	return chunks.verify(s, u.allowMissing)
+	return errors.Join(err, reportLeftOut(s, "import", result, u.allowMissing))
 }
 
 // reportLeftOut fails a command if the server has left out samples that it had accepted, unless the user allows that.

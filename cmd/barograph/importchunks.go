@@ -145,8 +145,12 @@ func (c *textChunks) finish(ctx context.Context, s streams, uploadSucceeded bool
 	return result, err
 }
 
-// verify returns an error if an upload that has succeeded could not be checked, unless the user allows that.
-func (c *textChunks) verify(s streams, allowMissing bool) error {
+// verify follows an upload that has succeeded. It returns an error if the server's size limit has no room for the samples, or if
+// they could not be checked and the user does not allow that.
+func (c *textChunks) verify(ctx context.Context, s streams, allowMissing bool) error {
+	if err := c.client.CheckSizeLimit(ctx); err != nil {
+		return fmt.Errorf("import: %w", err)
+	}
 	if c.describeErr == nil || errors.Is(c.describeErr, bulk.ErrUnsupported) {
 		return nil
 	}

@@ -305,6 +305,11 @@ func (c *restorer) sendSamples(ctx context.Context, s streams, plan *restore.Pla
 	for _, reason := range dirimport.DescribeLeftOut(result) {
 		missing = append(missing, errors.New("the target has left out "+reason))
 	}
+	if err == nil {
+		if err := c.bulk.CheckSizeLimit(ctx); err != nil {
+			missing = append(missing, err)
+		}
+	}
 	fmt.Fprintf(s.out, "Restored %s in %s.\n", counted(result.Stored(), "sample"), time.Since(p.start).Round(time.Millisecond))
 	if err == nil && len(c.match) > 0 && result.Samples == 0 && len(result.Rejected) == 0 && len(losses) == 0 {
 		missing = append(missing, errors.New("--match selects no samples of this backup; check the selector, or add --as-of if the series were deleted"))

@@ -18,6 +18,10 @@ const (
 type Target struct {
 	// ClusterID identifies the cluster, or the standalone node.
 	ClusterID string `json:"clusterId"`
+	// Time is the cluster's time. It is 0 before release 0.9.0.
+	Time int64 `json:"time,omitempty"`
+	// SizeCut is nil unless the request has the Time of an earlier Target, and size limits delete samples.
+	SizeCut *SizeCut `json:"sizeCut,omitempty"`
 	// Oldest and Newest are the bounds of the accepted timestamps. Samples outside of them are rejected.
 	Oldest int64 `json:"oldest"`
 	Newest int64 `json:"newest"`

@@ -2,14 +2,18 @@ package bulk
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"math"
 	"net/http"
 	"net/url"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 	"unicode"
@@ -33,38 +37,58 @@ const (
 
 // Client calls the endpoint of one server. It is safe for concurrent use.
 type Client struct {
-	url     string
+	url     *url.URL
 	http    *http.Client
 	maxBody atomic.Int64 // from the last Target; 0 if unknown
+
+	mu struct {
+		sync.Mutex
+		// began is the Time of the first Target, and oldestSent the oldest timestamp in any request.
+		began, oldestSent int64
+	}
 }
 
 // NewClient returns a Client for the server at base. c provides TLS and authentication.
 func NewClient(base *url.URL, c *http.Client) *Client {
-	return &Client{url: base.JoinPath(Path).String(), http: c}
+	client := &Client{url: base.JoinPath(Path), http: c}
+	client.mu.oldestSent = math.MaxInt64
+	return client
 }
 
 // Describe asks the server which samples it accepts. It does not retry. Later Senders respect the body limit from the start.
 func (c *Client) Describe(ctx context.Context) (Target, error) {
-	ctx, cancel := context.WithTimeout(ctx, describeTimeout)
-	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.url, nil)
-	if err != nil {
-		return Target{}, err
-	}
-	t, err := call[Target](c.http, req)
+	t, err := c.describe(ctx, nil)
 	if err != nil {
 		return Target{}, err
 	}
 	t.ClusterID, t.Retention = printable(t.ClusterID), printable(t.Retention)
 	c.maxBody.Store(t.MaxBodyBytes)
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.mu.began = cmp.Or(c.mu.began, t.Time)
 	return t, nil
+}
+
+func (c *Client) describe(ctx context.Context, params url.Values) (Target, error) {
+	ctx, cancel := context.WithTimeout(ctx, describeTimeout)
+	defer cancel()
+
+	address, query := c.url.Clone(), c.url.Query()
+	maps.Copy(query, params)
+	address.RawQuery = query.Encode()
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address.String(), nil)
+	if err != nil {
+		return Target{}, err
+	}
+	return call[Target](c.http, req)
 }
 
 // post sends one bundle, once. received is SenderOptions.Received.
 func (c *Client) post(ctx context.Context, body []byte, received bool) (Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.url, bytes.NewReader(body))
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.url.String(), bytes.NewReader(body))
 	if err != nil {
 		return Result{}, err
 	}

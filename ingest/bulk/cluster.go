@@ -63,6 +63,7 @@ func NewCluster(opts ClusterOptions) *Cluster {
 	}
 	c.peers.Handle(rpc.Method{Name: storeMethod, Class: rpc.Bulk, MaxMessage: bundle.MaxBytes}, c.serveStore)
 	c.peers.Handle(rpc.Method{Name: lossMethod}, rpc.Unary(c.serveLoss))
+	c.peers.Handle(rpc.Method{Name: sizeMethod}, peers.ServeJSON(c.serveSize))
 	return c
 }
 

@@ -47,10 +47,16 @@
 // The write path compares nothing, so a command that has sent text or remote write sends the same samples again as chunks, marked
 // as received. The Handler relabels those like the write path. The replicas then normally find nothing to store, and only count.
 //
+// # Size limits
+//
+// Retention drops the oldest parts some time after they have made a node exceed its size limit. So a client asks for the Target again
+// after its last request, and every node says what it has dropped since the first one, or will drop next (Client.CheckSizeLimit).
+//
 // # Messages
 //
 //	bulk.store   order, then a bundle → reply, then counts after a success, unless the order has version 1
 //	bulk.loss    loss → reply
+//	bulk.size    {"since":MILLISECONDS} → {"before":MILLISECONDS,"provisional":true}
 //
 //	order = version u8 (1 to 3) | uvarint epoch | uvarint deletion
 //	loss  = version u8 (1) | uvarint epoch | varint mint | varint maxt | uvarint count | node 16 bytes...
@@ -59,5 +65,5 @@
 //	counts = version u8 (1 or 2: that of the order, less 1) | uvarint count | entry...
 //	entry  = fingerprint u64, little-endian | uvarint displaced | in version 2: uvarint conflicts | uvarint replaced
 //
-// An order has version 3 once the cluster has protocol.CheckedImports.
+// An order has version 3, and bulk.size is used, once the cluster has protocol.CheckedImports.
 package bulk

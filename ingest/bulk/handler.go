@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"mime"
 	"net/http"
+	"strconv"
 	"sync/atomic"
 	"time"
 
@@ -52,7 +54,7 @@ func NewHandler(c *Cluster, in *intake.Intake, opts HandlerOptions) *Handler {
 	return &Handler{cluster: c, in: in, opts: opts, metrics: newHandlerMetrics(opts.Registerer), slots: make(slots, maxRequests)}
 }
 
-// ServeTarget responds to a GET request with the Target. It says nothing about stored data.
+// ServeTarget responds to a GET request with the Target. It says nothing about stored series.
 func (h *Handler) ServeTarget(w http.ResponseWriter, req *http.Request) {
 	if h.opts.Standby {
 		const text = "this node belongs to a standby, which stores only what its primary has; import into the primary"
@@ -63,7 +65,8 @@ func (h *Handler) ServeTarget(w http.ResponseWriter, req *http.Request) {
 	now := h.in.Limits().Now()
 	accepted := h.accepted(now, now)
 	target := Target{
-		ClusterID: h.opts.ClusterID(), Oldest: accepted.Mint, Newest: accepted.Maxt, OldestRaw: now.Add(-h.opts.RawRetention()).UnixMilli(),
+		ClusterID: h.opts.ClusterID(), Time: now.UnixMilli(), Oldest: accepted.Mint, Newest: accepted.Maxt,
+		OldestRaw: now.Add(-h.opts.RawRetention()).UnixMilli(),
 		Retention: h.opts.RetentionText(), MaxBodyBytes: min(h.in.Limits().Options().BodyBytes, bundle.MaxBytes),
 		TextAsChunks: h.opts.TextAsChunks != nil && h.opts.TextAsChunks(), ChecksReceived: h.cluster.checksImports(),
 	}
@@ -74,7 +77,29 @@ func (h *Handler) ServeTarget(w http.ResponseWriter, req *http.Request) {
 	} else {
 		target.HidesRules = len(rules) > 0
 	}
+
+	if text := req.URL.Query().Get(sinceParam); text != "" {
+		var err error
+		if target.SizeCut, err = h.sizeCut(req.Context(), text); err != nil {
+			e := ingest.AsError(err)
+			envelope.Write(w, e.Reason.Status(), failure(e.Reason.Status(), e.Error()))
+			return
+		}
+	}
 	envelope.Write(w, http.StatusOK, envelope.Success(&target))
+}
+
+// sizeCut returns Target.SizeCut for a value of sinceParam.
+func (h *Handler) sizeCut(ctx context.Context, param string) (*SizeCut, error) {
+	since, err := strconv.ParseInt(param, 10, 64)
+	if err != nil {
+		return nil, ingest.Errorf(ingest.BadParameter, "%s=%.30q is not a time in Unix milliseconds", sinceParam, param)
+	}
+	cut, err := h.cluster.sizeCut(ctx, since)
+	if err != nil || cut.Before == math.MinInt64 {
+		return nil, h.withoutDetails(ctx, err)
+	}
+	return &cut, nil
 }
 
 // ServeHTTP imports the bundle of a POST request.

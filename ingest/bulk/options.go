@@ -16,7 +16,7 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// ClusterOptions are the options of a Cluster. All but Member, WaitForMerges and Registerer are required.
+// ClusterOptions are the options of a Cluster. All but Member, WaitForMerges, SizeCut and Registerer are required.
 type ClusterOptions struct {
 	Peers peers.Peers
 	// Member is nil on a standalone node.
@@ -26,6 +26,8 @@ type ClusterOptions struct {
 	Backfill func(ctx context.Context, all []chunk.Series, leftOut func(series.Fingerprint, chunk.LeftOut)) error
 	// WaitForMerges returns when the storage has caught up enough to take more parts. It may be nil.
 	WaitForMerges func(context.Context) error
+	// SizeCut returns what this node's size limit has deleted since some time, or is about to. It may be nil.
+	SizeCut func(since int64) (SizeCut, error)
 	// Limits accounts for the memory of the bundles that other nodes send.
 	Limits *limit.Limiter
 

@@ -157,6 +157,7 @@ func (s *Sender) send(w *bundle.Writer, all []chunk.Series) error {
 	return pack(w, all, s.full, func(body []byte, in []chunk.Series, content int64) error {
 		result, err := s.post(body)
 		if err == nil {
+			s.client.noteSent(spanOf(in).Mint)
 			s.count(result)
 			return nil
 		}

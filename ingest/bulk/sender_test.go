@@ -48,7 +48,7 @@ func TestDescribe(t *testing.T) {
 		got, err := clientOf(n).Describe(t.Context())
 		require.NoError(t, err)
 		require.Equal(t, Target{
-			ClusterID: "id", Oldest: now.Add(-testRetention).UnixMilli(), OldestRaw: now.Add(-24 * time.Hour).UnixMilli(),
+			ClusterID: "id", Time: now.UnixMilli(), Oldest: now.Add(-testRetention).UnixMilli(), OldestRaw: now.Add(-24 * time.Hour).UnixMilli(),
 			Newest: now.Add(10 * time.Minute).UnixMilli(), Retention: "1d,5m:30d", MaxBodyBytes: 1000, ChecksReceived: true,
 		}, got)
 	})

@@ -225,6 +225,11 @@ func (im *importer) sendSamples(ctx context.Context, extents []extent) error {
 	for _, reason := range DescribeLeftOut(result) {
 		im.reportMissing(reason)
 	}
+	if err == nil {
+		if err := im.client.CheckSizeLimit(ctx); err != nil {
+			im.losses.add("%v", err)
+		}
+	}
 	return err
 }
 

@@ -18,6 +18,10 @@ func (s *stack) openBulk(*scope) error {
 			_, err := s.db.Backfill(ctx, all, leftOut)
 			return err
 		},
+		SizeCut: func(since int64) (bulk.SizeCut, error) {
+			cut, err := s.db.SizeCut(since)
+			return bulk.SizeCut(cut), err
+		},
 	}
 	if s.member != nil {
 		opts.Member = bulkMember{s.member}

@@ -402,6 +402,8 @@ paths:
       tags: [write]
       operationId: importTarget
       summary: Describes which chunks the cluster accepts. Fails with 501 until all nodes support the import of chunks.
+      parameters:
+      - {name: since, in: query, description: The `time` of an earlier response. It asks for `sizeCut`., schema: {type: integer}}
       responses:
         '200':
           description: The cluster's ID and limits. Times are Unix milliseconds.
@@ -415,6 +417,11 @@ paths:
                     type: object
                     properties:
                       clusterId: {type: string}
+                      time: {type: integer, description: The cluster's time.}
+                      sizeCut:
+                        description: Size limits have deleted the samples before this time since `since`, or are about to.
+                        type: object
+                        properties: {before: {type: integer}, provisional: {type: boolean, description: Downsampling may yet make room.}}
                       oldest: {type: integer, description: Older samples are rejected.}
                       newest: {type: integer, description: Newer samples are rejected.}
                       oldestRaw: {type: integer, description: Older samples are downsampled.}
