@@ -53,6 +53,10 @@ func importCommand(app *kingpin.Application) command {
 			return fmt.Errorf("import: %w", err)
 		case kind != urlInput && from.used() != "":
 			return fmt.Errorf("--%s works only with the URL of a running server", from.used())
+		case kind == fileInput && from.choseExternal:
+			return errors.New("--keep-external-labels works only with the URL of a running server")
+		case kind == dirInput && from.keepExternal:
+			return errors.New("--keep-external-labels works only with the URL of a running server; a directory does not state them, so add them with --label")
 		case kind == urlInput && dirs.usedWithoutURL() != "":
 			return fmt.Errorf("--%s works only with data directories", dirs.usedWithoutURL())
 		case kind == fileInput && dirs.used() != "":

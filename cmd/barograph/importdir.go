@@ -199,5 +199,22 @@ func importServer(node *rulesNode) dirimport.Server {
 			}
 			return all, err
 		},
+		Series: func(ctx context.Context, selectors []string) (all []labels.Labels, _ error) {
+			const maxSeries = 10_000
+			var found []model.LabelSet
+			_, err := node.client.Caller(coverage.PartialQuery, node.budget("")).Query(ctx, func(api v1.API) (warnings v1.Warnings, err error) {
+				found, warnings, _, err = api.Series(ctx, selectors, time.Time{}, time.Time{}, v1.WithLimit(maxSeries))
+				return warnings, apiclient.WithDetail(err)
+			})
+
+			for _, set := range found {
+				b := labels.NewBuilder(labels.EmptyLabels())
+				for name, value := range set {
+					b.Set(string(name), string(value))
+				}
+				all = append(all, b.Labels())
+			}
+			return all, err
+		},
 	}
 }

@@ -207,3 +207,32 @@ func TestImportFlagsOfDirectories(t *testing.T) {
 		require.Contains(t, errOut, want)
 	}
 }
+
+func TestImportOfADirectoryMakesNoSecondCopy(t *testing.T) {
+	testenv.Long(t)
+	seven := func(int) float64 { return 7 }
+	from := time.Now().Add(-time.Hour).Truncate(time.Minute)
+	dir := t.TempDir()
+	addBlock(t, dir, every15s(from, 30*time.Minute, seven, "__name__", "sessions", "instance", "app"))
+	p := serving(t, t.TempDir())
+	p.remoteWrite(every15s(from.Add(20*time.Minute), 20*time.Minute, seven, "__name__", "sessions", "cluster", "dc1", "instance", "app"))
+	sessionsAfter := func(d time.Duration) []string { return p.valuesAt("sum(sessions)", from.Add(d)) }
+
+	code, _, errOut := do("import", "--url="+p.url, dir)
+	require.Equal(t, 1, code)
+	require.Contains(t, errOut, `add --label=cluster="dc1"`)
+	require.Empty(t, sessionsAfter(10*time.Minute))
+
+	p.mustImport("--label=cluster=dc1", dir)
+	require.Equal(t, []string{"7"}, sessionsAfter(10*time.Minute))
+	require.Equal(t, []string{"7"}, sessionsAfter(25*time.Minute))
+
+	// The directory may be that of another Prometheus with the same targets.
+	p.mustImport("--label=cluster=dc2", dir)
+	p.mustImport("--no-keep-external-labels", dir)
+	require.Equal(t, []string{"21"}, sessionsAfter(25*time.Minute))
+
+	code, _, errOut = do("import", "--url="+p.url, "--keep-external-labels", dir)
+	require.Equal(t, 1, code)
+	require.Contains(t, errOut, "add them with --label")
+}

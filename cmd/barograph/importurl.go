@@ -22,17 +22,17 @@ type urlFlags struct {
 func (f *urlFlags) register(clause *kingpin.CmdClause) {
 	clause.Flag("match", "For a URL: import only the series that match this selector. Can be repeated.").PlaceHolder("SELECTOR").StringsVar(&f.match)
 	clause.Flag("rate", "For a URL: bytes per second to read from the source, such as 10MiB. Default: no limit.").PlaceHolder("BYTES").BytesVar(&f.rate)
-	clause.Flag("keep-external-labels", "For a URL: keep the external labels that Prometheus adds to its series; --no-keep-external-labels removes them. Default: keep those with which the server has these series.").
+	clause.Flag("keep-external-labels", "For a URL: keep the external labels that Prometheus adds to its series; --no-keep-external-labels removes them. Default: keep those with which the server has these series. "+
+		"For a directory, --no-keep-external-labels imports its series even if the server has them with further labels.").
 		IsSetByUser(&f.choseExternal).BoolVar(&f.keepExternal)
 	f.source.registerSource(clause)
 }
 
-// used returns the name of a flag that is set, or "".
+// used returns the name of a flag that is set and means nothing for a directory, or "".
 func (f *urlFlags) used() string {
 	return firstSet([]namedFlag{
 		{"match", len(f.match) > 0},
 		{"rate", f.rate != 0},
-		{"keep-external-labels", f.choseExternal},
 		{"source.token-file", f.source.tokenFile != ""},
 		{"source.tenant", f.source.tenant != ""},
 		{"source.header", len(f.source.headers) > 0},

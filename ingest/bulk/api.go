@@ -33,6 +33,8 @@ type Target struct {
 	Rules expiry.Rules `json:"rules,omitempty"`
 	// HidesRules is set if there are retention rules, but the user does not get them.
 	HidesRules bool `json:"hidesRules,omitempty"`
+	// ForcedLabels are the names of the labels that the user's scope adds to its series.
+	ForcedLabels []string `json:"forcedLabels,omitempty"`
 	// MaxBodyBytes is the maximum size of a request body.
 	MaxBodyBytes int64 `json:"maxBodyBytes"`
 	// TextAsChunks is set if the samples of a text import may be sent as chunks, with the same result.

@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"mime"
 	"net/http"
+	"slices"
 	"strconv"
 	"sync/atomic"
 	"time"
@@ -72,9 +74,10 @@ func (h *Handler) ServeTarget(w http.ResponseWriter, req *http.Request) {
 	}
 
 	rules := h.opts.Expiry().Rules
-	if scope.Of(req.Context()) == nil {
+	if own := scope.Of(req.Context()); own == nil {
 		target.Rules = rules
 	} else {
+		target.ForcedLabels = slices.Sorted(maps.Keys(own.Labels().Map()))
 		target.HidesRules = len(rules) > 0
 	}
 

@@ -79,3 +79,11 @@ func TestScopedUserGetsNoDetailsOfFailures(t *testing.T) {
 		require.NotContains(t, got.Body.String(), "another team")
 	})
 }
+
+func TestTargetNamesForcedLabels(t *testing.T) {
+	n := newWorld(t, 1, 0, limit.Options{}).nodes[0]
+	ctx := scope.WithUser(t.Context(), &scope.User{Name: "a", Scope: scope.New(labels.FromStrings("team", "a"), nil)})
+	w := httptest.NewRecorder()
+	n.handler.ServeTarget(w, httptest.NewRequestWithContext(ctx, http.MethodGet, Path, nil))
+	require.Contains(t, w.Body.String(), `"forcedLabels":["team"]`)
+}

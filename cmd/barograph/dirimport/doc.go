@@ -25,6 +25,9 @@
 // An import from a running server also reads what the target already has: to warn if both have scraped the same time (overlap.go),
 // and to undo VictoriaMetrics' rounding where the two meet (seam.go).
 //
+// An import from Prometheus must not store a second copy of the series that it has sent by remote write. A running server states its
+// external labels (external.go), and those of a directory are inferred from what the target has (duplicates.go).
+//
 // Nothing is written to the directories. Large write-ahead logs of Prometheus, and Barograph stores whose labels are
 // changed, are sorted through a temporary file. So is each day of a running server (url.go), and so are the samples of a text
 // import (text.go) and the overlapping parts of a backup (sorter.go).

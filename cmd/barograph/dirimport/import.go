@@ -122,6 +122,9 @@ func (im *importer) prepare(ctx context.Context) ([]extent, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := im.checkExternalLabels(ctx); err != nil {
+		return nil, err
+	}
 	return im.applyRetention(within(all, im.span)), nil
 }
 

@@ -33,7 +33,7 @@ type Options struct {
 	// DropLabels are removed from every series. Then Labels are added, replacing those of the same name.
 	DropLabels []string
 	Labels     labels.Labels
-	// RemoveExternalLabels removes those of a Source even if the server has its series with them.
+	// RemoveExternalLabels imports series without the external labels of their Prometheus, even if the server has them with these.
 	RemoveExternalLabels bool
 	// TenantLabel is the name of a label that gets the tenant of each block.
 	TenantLabel string
@@ -85,6 +85,8 @@ type Server struct {
 	Write func(context.Context, WriteRequest) error
 	// LabelValues returns the values of a label among the series that match a selector, and retries after temporary errors.
 	LabelValues func(ctx context.Context, name, selector string) ([]string, error)
+	// Series returns the series that match any of the selectors, up to some limit, and retries after temporary errors.
+	Series func(ctx context.Context, selectors []string) ([]labels.Labels, error)
 }
 
 // WriteRequest is a remote-write request of either version.

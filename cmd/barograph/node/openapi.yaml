@@ -429,6 +429,7 @@ paths:
                       maxBodyBytes: {type: integer}
                       textAsChunks: {type: boolean, description: The samples of a text import may be sent as chunks.}
                       checksReceived: {type: boolean, description: The header Barograph-Received is supported.}
+                      forcedLabels: {type: array, items: {type: string}, description: The names of the labels that the user's scope adds.}
                       hidesRules: {type: boolean, description: There are retention rules that the user may not see.}
         default: {$ref: '#/components/responses/Error'}
     post:

@@ -31,6 +31,9 @@ type Dir struct {
 	path string
 }
 
+// Path returns the path of the directory.
+func (d *Dir) Path() string { return d.path }
+
 // Open lists the blocks and logs of a directory. The path may also be that of a single block, or of a bucket with a
 // folder for each tenant.
 func Open(path string) (*Dir, error) {
