@@ -25,9 +25,9 @@ func (p *process) change(path string) {
 }
 
 // takeSnapshot takes a snapshot of a node on dir, and moves it out of that directory.
-func (p *process) takeSnapshot(dir string) string {
+func (p *process) takeSnapshot(dir string, params ...string) string {
 	p.t.Helper()
-	p.change("admin/tsdb/snapshot")
+	p.change("admin/tsdb/snapshot?" + strings.Join(params, "&"))
 	taken, err := filepath.Glob(filepath.Join(dir, "snapshots", "*"))
 	require.NoError(p.t, err)
 
@@ -83,6 +83,60 @@ func TestImportSaysThatItsSourceHasLostSamples(t *testing.T) {
 	to.mustImport(from.takeSnapshot(dir))
 	from.terminate()
 	to.mustImport(dir)
+}
+
+// requireMissing checks that an import needs --allow-missing, and why.
+func (p *process) requireMissing(reason string, args ...string) {
+	p.t.Helper()
+	code, _, errOut := do(append([]string{"import", "--url=" + p.url}, args...)...)
+	require.Equal(p.t, 1, code, reason)
+	require.Contains(p.t, errOut, reason)
+	p.mustImport(append(args, "--allow-missing")...)
+}
+
+func TestImportOfIncompleteSnapshots(t *testing.T) {
+	testenv.Long(t)
+	dir := t.TempDir()
+	from, to := servingWithoutOwnMetricsOn(t, dir), serving(t, t.TempDir())
+	began := time.Now().Add(-time.Hour).Truncate(time.Minute)
+	from.remoteWrite(every15s(began, 10*time.Minute, func(int) float64 { return 1 }, "__name__", "m"))
+
+	withoutHead := from.takeSnapshot(dir, "skip_head=true")
+	to.requireMissing("that may be missing from "+withoutHead, withoutHead)
+	require.Empty(t, to.valuesAt("count_over_time(m[2h])", time.Now()))
+
+	for file, reason := range map[string]string{"catalog": "whose file catalog is missing", "coverage": "the file coverage of the snapshot"} {
+		snapshot := from.takeSnapshot(dir)
+		require.NoError(t, os.Remove(filepath.Join(snapshot, file)))
+		to.requireMissing(reason, snapshot)
+		if file == "catalog" {
+			to.mustImport("--samples-only", snapshot)
+		}
+	}
+	require.Equal(t, []string{"40"}, to.valuesAt("count_over_time(m[2h])", time.Now()))
+	to.mustImport(from.takeSnapshot(dir, "skip_head=true")) // The head has been flushed.
+
+	// A node that has started on a snapshot deletes both files.
+	restored := from.takeSnapshot(dir)
+	successor := serving(t, restored)
+	require.Eventually(t, func() bool {
+		_, err := os.Stat(filepath.Join(restored, "coverage"))
+		return os.IsNotExist(err)
+	}, time.Minute, 10*time.Millisecond)
+	successor.terminate()
+	to.mustImport(restored)
+}
+
+func servingWithoutOwnMetricsOn(t *testing.T, dir string) *process {
+	return serving(t, dir, "--web.enable-admin-api", "--config.file="+fileWith(t, "barograph: {self_scrape: {enabled: false}}"))
+}
+
+func TestImportOfTheDirectoryOfAStandby(t *testing.T) {
+	testenv.Long(t)
+	primary, dir := serving(t, t.TempDir()), t.TempDir()
+	standby := serving(t, dir, "--config.file="+fileWith(t, fmt.Sprintf("barograph: {follow: {urls: ['%s']}}", primary.url)))
+	standby.terminate()
+	serving(t, t.TempDir()).requireMissing("had yet to copy from its other site", dir)
 }
 
 // dayOfDegrees returns a file with the samples of a day, either those of two minutes that have its peak, or all others.

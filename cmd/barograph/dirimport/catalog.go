@@ -29,6 +29,8 @@ func (im *importer) readSnapshot(s *store) {
 		s.lost(fmt.Errorf("the coverage of the snapshot, so samples may be missing: %w", err))
 	} else if lacks != nil {
 		s.lacks.Cluster, s.lacks.Replica = s.lacks.Cluster.Merge(lacks.Cluster), s.lacks.Replica.Merge(lacks.Replica)
+	} else if s.expectsSnapshotFiles() {
+		im.reportMissing(fmt.Sprintf("the file %s of the snapshot %s, which says whether its node lacked samples", catalog.CoverageFile, s.path))
 	}
 
 	if im.SamplesOnly {
@@ -39,6 +41,8 @@ func (im *importer) readSnapshot(s *store) {
 		s.lost(fmt.Errorf("its rule groups, pushed groups and metadata: %w", err))
 	} else if cat != nil {
 		im.catalogs = append(im.catalogs, cat)
+	} else if s.expectsSnapshotFiles() && im.sendsCatalogs() {
+		im.reportMissing(fmt.Sprintf("the rule groups and pushed groups of the snapshot %s, whose file %s is missing", s.path, catalog.FileName))
 	} else {
 		im.warn("%s has no catalog, so its rule groups, pushed groups and metadata are not imported; only a snapshot has one", s.path)
 	}
@@ -60,13 +64,16 @@ func (im *importer) warnOfMissingShards() {
 	}
 }
 
+// sendsCatalogs reports whether the import is a whole and unchanged copy, to which the groups of snapshots belong.
+func (o *Options) sendsCatalogs() bool { return !o.SamplesOnly && o.Span == nil && !o.relabels() }
+
 // sendCatalogs adds the rule groups, pushed groups and metadata that the server lacks. Where snapshots differ, the
 // newest one wins.
 func (im *importer) sendCatalogs(ctx context.Context) error {
 	if len(im.catalogs) == 0 {
 		return nil
 	}
-	if im.Span != nil || im.relabels() {
+	if !im.sendsCatalogs() {
 		fmt.Fprintln(im.Out, "The rule groups, pushed groups and metadata of snapshots are left out with --start, --end, --label and --drop-label.")
 		return nil
 	}

@@ -97,6 +97,11 @@ func (im *importer) reportSources() {
 	for _, s := range im.stores {
 		uncovered := s.lacks.Replica.Filter(func(m coverage.Missing) bool { return !im.otherReplicasHave(s, m.Span) })
 		im.reportCoverage(s.path, s.lacks.Cluster.Merge(uncovered))
+
+		// What a site has yet to copy is in the state of its cluster, which a directory alone does not yield.
+		if s.belongsToSite() {
+			im.reportMissing(fmt.Sprintf("whatever %s had yet to copy from its other site, which only its running server or a snapshot can tell", s.path))
+		}
 	}
 }
 

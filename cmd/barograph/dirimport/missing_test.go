@@ -58,6 +58,16 @@ func TestSnapshotWithALoss(t *testing.T) {
 	require.ErrorContains(t, newFakeServer(t).run(Options{}, dir), "the coverage of the snapshot")
 }
 
+func TestDirectoryOfASite(t *testing.T) {
+	dir := writeStore(t, false, firstDay)
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "role.json"), []byte(`{"version":1,"number":0}`), 0o600))
+
+	f := newFakeServer(t)
+	require.ErrorContains(t, f.run(Options{}, dir), "had yet to copy from its other site")
+	require.Equal(t, samplesOf(firstDay), f.received())
+	require.NoError(t, newFakeServer(t).run(Options{AllowMissing: true}, dir))
+}
+
 func TestSnapshotWithAnEmptyStore(t *testing.T) {
 	dir := writeSnapshot(t, "a", firstDay, catalog.SnapshotCoverage{}, 0, 1, 2, 3)
 	for _, name := range []string{"store", "wal", "generation", "wal-end"} {

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -46,6 +48,21 @@ type store struct {
 	lacks   catalog.SnapshotCoverage
 	replica *catalog.Snapshot
 }
+
+// has reports whether the directory has a file or folder. Opening the store has added none.
+func (s *store) has(name string) bool {
+	_, err := os.Stat(filepath.Join(s.path, name))
+	return !errors.Is(err, os.ErrNotExist)
+}
+
+// expectsSnapshotFiles reports whether the directory is a snapshot that was taken with a catalog and a coverage. Snapshots have had
+// those for as long as they have had a version. A node that starts on one deletes both files, and creates a write-ahead log.
+func (s *store) expectsSnapshotFiles() bool {
+	return s.db.Loss() == storage.SnapshotRestored && s.has("version") && !s.has("wal")
+}
+
+// belongsToSite reports whether the directory is that of a node with barograph.follow.
+func (s *store) belongsToSite() bool { return s.has("role.json") }
 
 // openStore opens a store without changing it.
 func openStore(path string, lost func(error)) (*store, error) {

@@ -11,6 +11,7 @@ import (
 	"github.com/barograph-db/barograph/cmd/barograph/internal/losses"
 	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/storage"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -25,6 +26,9 @@ func (s *stack) snapshot(ctx context.Context, skipHead bool) (string, error) {
 		}
 	}
 	about, lacks := s.describeSnapshot(), s.snapshotCoverage()
+	if skipHead {
+		lacks.Replica = lacks.Replica.Merge(s.headCoverage())
+	}
 	return s.db.Snapshot(ctx, skipHead, func(dir string) error {
 		p := s.peers.Placement() // A shard may have moved away meanwhile.
 		about.Shards = slices.DeleteFunc(about.Shards, func(shard int) bool { return !p.HoldsComplete(series.Shard(shard), s.peers.Self()) })
@@ -42,6 +46,15 @@ func (s *stack) snapshotCoverage() catalog.SnapshotCoverage {
 		lacks.Replica = lacks.Replica.Merge(losses.OfGaps(s.member.repairer.Gaps()))
 	}
 	return lacks
+}
+
+// headCoverage returns what a snapshot without the head lacks. Whoever restores it may not know how it was taken.
+func (s *stack) headCoverage() coverage.Coverage {
+	head := s.db.Stats(0).Head
+	if head.MinTime > head.MaxTime {
+		return coverage.Coverage{}
+	}
+	return coverage.Lacking(coverage.Missing{Cause: coverage.Lost, Mint: head.MinTime, Maxt: head.MaxTime})
 }
 
 func (s *stack) describeSnapshot() *catalog.Snapshot {

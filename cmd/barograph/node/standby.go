@@ -32,6 +32,7 @@ func (s *stack) openReplication(*scope) error {
 	s.routes = append(s.routes, s.replicationRoute())
 	if s.follows {
 		s.standby.Store(s.states.standby)
+		s.saveInitialRole()
 		s.background = append(s.background, s.watchRole)
 	}
 	return nil
