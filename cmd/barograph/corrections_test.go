@@ -136,7 +136,7 @@ func TestTextImportThatCannotBeChecked(t *testing.T) {
 	p := serving(t, t.TempDir())
 	proxy := watchedBy(t, p, func(w http.ResponseWriter, r *http.Request) bool {
 		if r.URL.Path == bulk.Path {
-			w.WriteHeader(http.StatusForbidden)
+			w.WriteHeader(http.StatusBadGateway)
 		}
 		return r.URL.Path == bulk.Path
 	})

@@ -48,6 +48,9 @@ func newTextChunks(req *http.Request, client *apiclient.Client, u upload) (*text
 
 	c := &textChunks{client: bulk.NewClient(base, client.HTTP)}
 	c.target, c.describeErr = c.client.Describe(req.Context())
+	if isDenied(c.describeErr) && !u.allowMissing { // Both endpoints need the same role.
+		return nil, c.describeErr
+	}
 	if !c.target.TextAsChunks && !c.target.ChecksReceived {
 		return c, nil // The upload reports what is wrong with the server.
 	}
