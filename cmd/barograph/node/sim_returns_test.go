@@ -226,7 +226,10 @@ func (r *returns) changeData(running []*simNode) {
 	if r.sometimes() {
 		deleted := r.faults.IntN(simSeries)
 		r.ledger.excuse(func(k sampleKey) bool { return k.series == deleted })
-		r.admin(running[0], `delete_series?match[]=sim{i="`+strconv.Itoa(deleted)+`"}`)
+
+		// Without an end, the deletion would fail if it cannot search some shards for samples that are ahead of the clock.
+		end := strconv.FormatInt(time.Now().Unix()+1, 10)
+		r.admin(running[0], `delete_series?match[]=sim{i="`+strconv.Itoa(deleted)+`"}&end=`+end)
 	}
 	if r.sometimes() {
 		expired := len(r.rules)
