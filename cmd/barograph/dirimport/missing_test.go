@@ -137,6 +137,24 @@ func TestDirectoriesOfMembers(t *testing.T) {
 	require.NoError(t, newFakeServer(t).run(Options{}, dirs...))
 }
 
+func TestDirectoryOfAMemberThatHasDroppedDays(t *testing.T) {
+	const shardBits, replicas = 2, 2
+	p, err := placement.Bootstrap(shardBits, replicas, peerstest.Members(replicas))
+	require.NoError(t, err)
+	short, whole := memberDirectory(t, p, p.Nodes[0].ID), memberDirectory(t, p, p.Nodes[1].ID)
+
+	for _, record := range []string{
+		`{"version":1,"before":%d}`,
+		`{"version":1,"before":-9223372036854775808,"copied":{"shards":"Aw==","before":%d}}`,
+	} {
+		require.NoError(t, os.WriteFile(filepath.Join(short, "horizon"), fmt.Appendf(nil, record, march(1)), 0o600))
+		require.ErrorContains(t, newFakeServer(t).run(Options{}, short), "until 2024-02-29T23:59:59Z that may be missing from "+short+" (dropped)")
+		require.NoError(t, newFakeServer(t).run(Options{AllowMissing: true}, short))
+		require.NoError(t, newFakeServer(t).run(Options{Span: new(dayOf(march(1)))}, short))
+		require.NoError(t, newFakeServer(t).run(Options{}, short, whole))
+	}
+}
+
 func TestDirectoryWithSomeOfTheShards(t *testing.T) {
 	const shardBits, replicas, nodes = 2, 1, 2
 	p, err := placement.Bootstrap(shardBits, replicas, peerstest.Members(nodes))

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"strings"
@@ -15,12 +16,14 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/cluster/horizon"
 	nodelosses "github.com/barograph-db/barograph/cmd/barograph/internal/losses"
 	"github.com/barograph-db/barograph/cmd/barograph/overlay"
 	"github.com/barograph-db/barograph/cmd/barograph/spool"
 	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/storage"
 	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/wal"
 )
@@ -104,6 +107,15 @@ func (s *store) readLosses(dir nodelosses.Directory) {
 	if !ok {
 		return
 	}
+
+	// A member keeps a horizon only while some other node has older samples.
+	before, hasDropped, err := horizon.Saved(vfs.Default, s.path)
+	if err != nil {
+		s.lost(fmt.Errorf("the record of the days that it has dropped, so samples may be missing: %w", err))
+	} else if hasDropped {
+		s.lacks.Replica = s.lacks.Replica.Merge(coverage.Lacking(coverage.Missing{Cause: coverage.Dropped, Mint: math.MinInt64, Maxt: before - 1}))
+	}
+
 	clusterID, self, p := remembered.Place()
 	s.replica = &catalog.Snapshot{ClusterID: clusterID.String(), NodeID: self.String(), ShardCount: len(p.Shards)}
 	for shard := range p.Shards {
