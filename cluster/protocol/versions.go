@@ -24,6 +24,7 @@ const (
 	NormalizedForwarding = Release090 // Nodes validate and normalize histograms before they forward them.
 	ListedTurns          = Release090 // The list of a pushed group says whether processes take turns in it.
 	MarkedPuts           = Release090 // At an active site, the timestamp of a push shows whether it was a PUT.
+	CheckedImports       = Release090 // Replicas say which samples of an import conflict with theirs, and what their size limits keep.
 )
 
 // TooOld follows the name of a site or a region that is refused.

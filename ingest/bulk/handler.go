@@ -4,14 +4,19 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"math"
 	"mime"
 	"net/http"
+	"slices"
+	"strconv"
 	"sync/atomic"
 	"time"
 
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/intake"
 	"github.com/barograph-db/barograph/ingest/limit"
+	"github.com/barograph-db/barograph/ingest/relabeling"
 	"github.com/barograph-db/barograph/storage/backoff"
 	"github.com/barograph-db/barograph/storage/bundle"
 	"github.com/barograph-db/barograph/storage/chunk"
@@ -45,10 +50,13 @@ func NewHandler(c *Cluster, in *intake.Intake, opts HandlerOptions) *Handler {
 	if opts.Expiry == nil {
 		opts.Expiry = func() expiry.Policy { return expiry.Policy{} }
 	}
+	if opts.Relabeling == nil {
+		opts.Relabeling = func() *relabeling.Rules { return nil }
+	}
 	return &Handler{cluster: c, in: in, opts: opts, metrics: newHandlerMetrics(opts.Registerer), slots: make(slots, maxRequests)}
 }
 
-// ServeTarget responds to a GET request with the Target. It says nothing about stored data.
+// ServeTarget responds to a GET request with the Target. It says nothing about stored series.
 func (h *Handler) ServeTarget(w http.ResponseWriter, req *http.Request) {
 	if h.opts.Standby {
 		const text = "this node belongs to a standby, which stores only what its primary has; import into the primary"
@@ -59,18 +67,42 @@ func (h *Handler) ServeTarget(w http.ResponseWriter, req *http.Request) {
 	now := h.in.Limits().Now()
 	accepted := h.accepted(now, now)
 	target := Target{
-		ClusterID: h.opts.ClusterID(), Oldest: accepted.Mint, Newest: accepted.Maxt, OldestRaw: now.Add(-h.opts.RawRetention()).UnixMilli(),
+		ClusterID: h.opts.ClusterID(), Time: now.UnixMilli(), Oldest: accepted.Mint, Newest: accepted.Maxt,
+		OldestRaw: now.Add(-h.opts.RawRetention()).UnixMilli(),
 		Retention: h.opts.RetentionText(), MaxBodyBytes: min(h.in.Limits().Options().BodyBytes, bundle.MaxBytes),
-		TextAsChunks: h.opts.TextAsChunks != nil && h.opts.TextAsChunks(),
+		TextAsChunks: h.opts.TextAsChunks != nil && h.opts.TextAsChunks(), ChecksReceived: h.cluster.checksImports(),
 	}
 
 	rules := h.opts.Expiry().Rules
-	if scope.Of(req.Context()) == nil {
+	if own := scope.Of(req.Context()); own == nil {
 		target.Rules = rules
 	} else {
+		target.ForcedLabels = slices.Sorted(maps.Keys(own.Labels().Map()))
 		target.HidesRules = len(rules) > 0
 	}
+
+	if text := req.URL.Query().Get(sinceParam); text != "" {
+		var err error
+		if target.SizeCut, err = h.sizeCut(req.Context(), text); err != nil {
+			e := ingest.AsError(err)
+			envelope.Write(w, e.Reason.Status(), failure(e.Reason.Status(), e.Error()))
+			return
+		}
+	}
 	envelope.Write(w, http.StatusOK, envelope.Success(&target))
+}
+
+// sizeCut returns Target.SizeCut for a value of sinceParam.
+func (h *Handler) sizeCut(ctx context.Context, param string) (*SizeCut, error) {
+	since, err := strconv.ParseInt(param, 10, 64)
+	if err != nil {
+		return nil, ingest.Errorf(ingest.BadParameter, "%s=%.30q is not a time in Unix milliseconds", sinceParam, param)
+	}
+	cut, err := h.cluster.sizeCut(ctx, since)
+	if err != nil || cut.Before == math.MinInt64 {
+		return nil, h.withoutDetails(ctx, err)
+	}
+	return &cut, nil
 }
 
 // ServeHTTP imports the bundle of a POST request.
@@ -157,13 +189,19 @@ func (h *Handler) store(q *intake.Request, r *http.Request) (Result, error) {
 			return Result{}, err
 		}
 	}
+	received := r.Header.Get(receivedHeader) == "true"
+	if rules := h.opts.Relabeling(); received && rules != nil {
+		if all, err = v.relabel(rules, scope.Of(r.Context()), all, take); err != nil {
+			return Result{}, err
+		}
+	}
 	if all, err = v.filter(r.Context(), all); err != nil {
 		return Result{}, err
 	}
 	if err := limits.AdmitSamples(r.Context(), int(v.result.Samples)); err != nil {
 		return Result{}, err
 	}
-	if h.opts.Merge != nil && scope.Of(r.Context()) == nil {
+	if h.opts.Merge != nil && !received && scope.Of(r.Context()) == nil {
 		if stored, err := h.opts.Merge(r.Context(), all); stored || err != nil {
 			return v.result, err
 		}
@@ -175,7 +213,7 @@ func (h *Handler) store(q *intake.Request, r *http.Request) (Result, error) {
 		p.encoded = body
 	}
 	err = h.cluster.replicate(r.Context(), p)
-	p.displaced.addTo(&v.result, all)
+	p.leftOut.addTo(&v.result, all)
 	return v.result, h.withoutDetails(r.Context(), err)
 }
 

@@ -122,6 +122,9 @@ func (im *importer) prepare(ctx context.Context) ([]extent, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := im.checkExternalLabels(ctx); err != nil {
+		return nil, err
+	}
 	return im.applyRetention(within(all, im.span)), nil
 }
 
@@ -222,8 +225,13 @@ func (im *importer) sendSamples(ctx context.Context, extents []extent) error {
 	for _, r := range result.Rejected {
 		im.losses.add("%s that the server rejected: %s: %s: %s", counted(r.Samples, "sample"), r.ID, r.Message, r.First)
 	}
-	if result.Displaced > 0 {
-		im.reportMissing(DescribeDisplaced(result))
+	for _, reason := range DescribeLeftOut(result) {
+		im.reportMissing(reason)
+	}
+	if err == nil {
+		if err := im.client.CheckSizeLimit(ctx); err != nil {
+			im.losses.add("%v", err)
+		}
 	}
 	return err
 }

@@ -58,6 +58,16 @@ func TestSnapshotWithALoss(t *testing.T) {
 	require.ErrorContains(t, newFakeServer(t).run(Options{}, dir), "the coverage of the snapshot")
 }
 
+func TestDirectoryOfASite(t *testing.T) {
+	dir := writeStore(t, false, firstDay)
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "role.json"), []byte(`{"version":1,"number":0}`), 0o600))
+
+	f := newFakeServer(t)
+	require.ErrorContains(t, f.run(Options{}, dir), "had yet to copy from its other site")
+	require.Equal(t, samplesOf(firstDay), f.received())
+	require.NoError(t, newFakeServer(t).run(Options{AllowMissing: true}, dir))
+}
+
 func TestSnapshotWithAnEmptyStore(t *testing.T) {
 	dir := writeSnapshot(t, "a", firstDay, catalog.SnapshotCoverage{}, 0, 1, 2, 3)
 	for _, name := range []string{"store", "wal", "generation", "wal-end"} {
@@ -125,6 +135,24 @@ func TestDirectoriesOfMembers(t *testing.T) {
 
 	latest.ObserveCluster(horizon.Loss{}, time.Now())
 	require.NoError(t, newFakeServer(t).run(Options{}, dirs...))
+}
+
+func TestDirectoryOfAMemberThatHasDroppedDays(t *testing.T) {
+	const shardBits, replicas = 2, 2
+	p, err := placement.Bootstrap(shardBits, replicas, peerstest.Members(replicas))
+	require.NoError(t, err)
+	short, whole := memberDirectory(t, p, p.Nodes[0].ID), memberDirectory(t, p, p.Nodes[1].ID)
+
+	for _, record := range []string{
+		`{"version":1,"before":%d}`,
+		`{"version":1,"before":-9223372036854775808,"copied":{"shards":"Aw==","before":%d}}`,
+	} {
+		require.NoError(t, os.WriteFile(filepath.Join(short, "horizon"), fmt.Appendf(nil, record, march(1)), 0o600))
+		require.ErrorContains(t, newFakeServer(t).run(Options{}, short), "until 2024-02-29T23:59:59Z that may be missing from "+short+" (dropped)")
+		require.NoError(t, newFakeServer(t).run(Options{AllowMissing: true}, short))
+		require.NoError(t, newFakeServer(t).run(Options{Span: new(dayOf(march(1)))}, short))
+		require.NoError(t, newFakeServer(t).run(Options{}, short, whole))
+	}
 }
 
 func TestDirectoryWithSomeOfTheShards(t *testing.T) {

@@ -5,6 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -13,12 +16,14 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/cluster/horizon"
 	nodelosses "github.com/barograph-db/barograph/cmd/barograph/internal/losses"
 	"github.com/barograph-db/barograph/cmd/barograph/overlay"
 	"github.com/barograph-db/barograph/cmd/barograph/spool"
 	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/storage"
 	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/wal"
 )
@@ -46,6 +51,21 @@ type store struct {
 	lacks   catalog.SnapshotCoverage
 	replica *catalog.Snapshot
 }
+
+// has reports whether the directory has a file or folder. Opening the store has added none.
+func (s *store) has(name string) bool {
+	_, err := os.Stat(filepath.Join(s.path, name))
+	return !errors.Is(err, os.ErrNotExist)
+}
+
+// expectsSnapshotFiles reports whether the directory is a snapshot that was taken with a catalog and a coverage. Snapshots have had
+// those for as long as they have had a version. A node that starts on one deletes both files, and creates a write-ahead log.
+func (s *store) expectsSnapshotFiles() bool {
+	return s.db.Loss() == storage.SnapshotRestored && s.has("version") && !s.has("wal")
+}
+
+// belongsToSite reports whether the directory is that of a node with barograph.follow.
+func (s *store) belongsToSite() bool { return s.has("role.json") }
 
 // openStore opens a store without changing it.
 func openStore(path string, lost func(error)) (*store, error) {
@@ -87,6 +107,15 @@ func (s *store) readLosses(dir nodelosses.Directory) {
 	if !ok {
 		return
 	}
+
+	// A member keeps a horizon only while some other node has older samples.
+	before, hasDropped, err := horizon.Saved(vfs.Default, s.path)
+	if err != nil {
+		s.lost(fmt.Errorf("the record of the days that it has dropped, so samples may be missing: %w", err))
+	} else if hasDropped {
+		s.lacks.Replica = s.lacks.Replica.Merge(coverage.Lacking(coverage.Missing{Cause: coverage.Dropped, Mint: math.MinInt64, Maxt: before - 1}))
+	}
+
 	clusterID, self, p := remembered.Place()
 	s.replica = &catalog.Snapshot{ClusterID: clusterID.String(), NodeID: self.String(), ShardCount: len(p.Shards)}
 	for shard := range p.Shards {
