@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"os/signal"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"github.com/alecthomas/kingpin/v2"
+	"github.com/prometheus/client_golang/api"
 	v1 "github.com/prometheus/client_golang/api/prometheus/v1"
 	"github.com/prometheus/common/model"
 
@@ -28,6 +30,7 @@ type queryParams struct {
 	format  string
 	explain bool
 	plan    bool
+	partial bool
 	timeout time.Duration
 }
 
@@ -37,6 +40,7 @@ func (q *queryParams) register(clause *kingpin.CmdClause) {
 		Default("table").EnumVar(&q.format, "table", "json", csvFormat, rawCSVFormat)
 	clause.Flag("explain", "Also show how the query was executed: the engine, the data that each node read, and the time taken.").BoolVar(&q.explain)
 	clause.Flag("plan", "Show the query plan instead of running the query: what would evaluate each part, on which nodes, and the fallbacks.").BoolVar(&q.plan)
+	clause.Flag("partial-response", "Accept an incomplete result while shards or regions are unavailable. A warning says what it lacks.").BoolVar(&q.partial)
 	clause.Flag("timeout", "Query timeout.").Default("2m").DurationVar(&q.timeout)
 	clause.Arg("expr", "PromQL expression.").Required().StringVar(&q.expr)
 }
@@ -95,6 +99,9 @@ func (q *queryParams) ask(s streams, when v1.Range, send func(context.Context, v
 	if err != nil {
 		return fmt.Errorf("--url: %w", err)
 	}
+	if q.partial {
+		client = partialClient{client}
+	}
 	kept := &apiclient.Recorder{Client: client}
 	client = kept
 	explained := &explainedClient{Client: client, ask: "1"}
@@ -124,6 +131,9 @@ func (q *queryParams) ask(s streams, when v1.Range, send func(context.Context, v
 		return kept.Coverage(warnings)
 	})
 	if err != nil {
+		if reason, ok := strings.CutSuffix(err.Error(), coverage.PartialRemedy); ok {
+			return fmt.Errorf("query: %sadd --partial-response to accept an incomplete result", reason)
+		}
 		return fmt.Errorf("query: %w", err)
 	}
 	if !covered.Complete() { // The warnings have the details.
@@ -140,6 +150,17 @@ func (q *queryParams) ask(s streams, when v1.Range, send func(context.Context, v
 		return explained.print(s, value, q.format)
 	}
 	return printValue(s.out, value, q.format)
+}
+
+// partialClient asks for partial responses, which the client of Prometheus' API does not support.
+type partialClient struct{ api.Client }
+
+// Do sends a request.
+func (c partialClient) Do(ctx context.Context, req *http.Request) (*http.Response, []byte, error) {
+	params := req.URL.Query()
+	params.Set("partial_response", "true")
+	req.URL.RawQuery = params.Encode()
+	return c.Client.Do(ctx, req)
 }
 
 func printAnnotations(w io.Writer, warnings, infos []string) {

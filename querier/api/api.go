@@ -136,14 +136,15 @@ func (a *API) envelope(e endpoint) http.Handler {
 
 // handle calls the handler, for this region or for those that the request names.
 func (a *API) handle(e endpoint, r request) (response, error) {
-	if e.flags&reads != 0 {
-		if ans, ok, err := a.handleRegions(e, r); ok {
-			return ans, err
-		}
-	}
 	partial, err := r.boolean("partial_response")
 	if err != nil {
 		return response{}, err
+	}
+
+	if e.flags&reads != 0 {
+		if ans, ok, err := a.handleRegions(e, r, partial); ok {
+			return ans, err
+		}
 	}
 	return a.withPolicy(e, r, queryPolicy(partial))
 }

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 
@@ -13,6 +14,51 @@ func queryPolicy(partial bool) coverage.Policy {
 		return coverage.PartialQuery
 	}
 	return coverage.Query
+}
+
+// strictError is the error of a request that has not asked for a partial response, and may succeed if it does.
+type strictError struct{ error }
+
+func (e strictError) Unwrap() error { return e.error }
+
+// suggestPartial marks the error of a request that lacked samples, unless it has asked for a partial response already.
+func suggestPartial(err error, partial bool) error {
+	if err == nil || partial || classify(err) != unavailable {
+		return err
+	}
+	return strictError{err}
+}
+
+// withoutWarnings serves remote read or federation. Their clients would take an incomplete response for a whole one, so they get one
+// only on request. Errors are plain text.
+func (a *API) withoutWarnings(serve func(*API, http.ResponseWriter, *http.Request) error) http.Handler {
+	return a.narrowed(func(w http.ResponseWriter, r *http.Request) {
+		params := request{Request: r, form: r.URL.Query()}
+		partial, err := params.boolean("partial_response")
+		if err != nil {
+			plainError(w, r, err)
+			return
+		}
+		from, regions, err := a.over(r.Context(), params.value("region"), partial)
+		if err != nil {
+			plainError(w, r, err)
+			return
+		}
+
+		policy := coverage.RemoteRead
+		if partial {
+			policy = coverage.PartialQuery
+		}
+		covered(policy, func(w http.ResponseWriter, r *http.Request) {
+			err := serve(cmp.Or(from, a), w, r)
+			if regions != nil {
+				err = regions.Explain(err)
+			}
+			if err != nil {
+				plainError(w, r, suggestPartial(err, partial))
+			}
+		}).ServeHTTP(w, r)
+	})
 }
 
 // covered runs a handler as a read under a policy, for responses that have no place for their coverage but the header.

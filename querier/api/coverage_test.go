@@ -25,7 +25,7 @@ func streamedRead(queries ...*prompb.Query) *prompb.ReadRequest {
 func TestResponsesHaveTheirCoverage(t *testing.T) {
 	for cacheControl, want := range map[string]coverage.Coverage{
 		"":         {},
-		"no-store": coverage.Lacking(coverage.Missing{Cause: coverage.Lost, Span: series.Always()}),
+		"no-store": coverage.Lacking(coverage.Missing{Cause: coverage.Dropped, Span: series.Always()}),
 	} {
 		s := serveLacking(t, want.Missing...)
 		some := readQuery(0, 60_000, equal("__name__", "requests_total"))
@@ -61,9 +61,30 @@ func TestResponsesHaveTheirCoverage(t *testing.T) {
 }
 
 func TestStreamReportsLaterQueriesInATrailer(t *testing.T) {
-	lost := coverage.Missing{Cause: coverage.Lost, Mint: 100_000, Maxt: 200_000}
+	dropped := coverage.Missing{Cause: coverage.Dropped, Mint: 100_000, Maxt: 200_000}
 	metric := equal("__name__", "requests_total")
 
-	resp := serveLacking(t, lost).read(t, streamedRead(readQuery(0, 60_000, metric), readQuery(0, lost.Maxt, metric)))
-	require.Equal(t, coverage.Lacking(lost).Summary(), resp.Trailer.Get(coverage.Header))
+	resp := serveLacking(t, dropped).read(t, streamedRead(readQuery(0, 60_000, metric), readQuery(0, dropped.Maxt, metric)))
+	require.Equal(t, coverage.Lacking(dropped).Summary(), resp.Trailer.Get(coverage.Header))
+}
+
+func TestReadersWithoutWarningsFailUnlessTheyAsk(t *testing.T) {
+	some := readQuery(0, 60_000, equal("__name__", "requests_total"))
+	for _, cause := range []coverage.Cause{coverage.Isolated, coverage.Lost, coverage.OnDownNode, coverage.Copying} {
+		missing := coverage.Missing{Cause: cause, Span: series.Always()}
+		s := serveLacking(t, missing)
+
+		for name, resp := range map[string]response{
+			"federation": s.get(t, "/federate?match[]=up"),
+			"samples":    s.read(t, &prompb.ReadRequest{Queries: []*prompb.Query{some}}),
+			"stream":     s.read(t, streamedRead(some)),
+		} {
+			require.Equal(t, http.StatusServiceUnavailable, resp.StatusCode, "%s, %s", cause, name)
+			require.Contains(t, resp.body, missing.String()+"; add partial_response=true", name)
+		}
+
+		resp := s.get(t, "/federate?match[]=up&partial_response=true")
+		require.Equal(t, http.StatusOK, resp.StatusCode, cause)
+		require.Equal(t, coverage.Lacking(missing).Summary(), resp.Header.Get(coverage.Header))
+	}
 }

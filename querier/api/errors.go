@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"github.com/barograph-db/barograph/querier"
+	"github.com/barograph-db/barograph/storage/coverage"
 )
 
 // kind is the kind of an error response.
@@ -92,6 +93,10 @@ func classify(err error) kind {
 // visible returns an error as the request's user may see it. The API's own errors describe the request, except for internal
 // ones and those that wrap an error of the engine.
 func visible(r *http.Request, err error) error {
+	if strict, ok := errors.AsType[strictError](err); ok {
+		return fmt.Errorf("%w; %s", visible(r, strict.error), coverage.PartialRemedy)
+	}
+
 	f, own := errors.AsType[*failure](err)
 	if own && f.kind != internal && !errors.As(err, new(*querier.Error)) {
 		return err

@@ -21,19 +21,9 @@ import (
 )
 
 // federate responds with the last sample of each selected series in an exposition format, for another Prometheus to
-// scrape. Its errors are plain text.
-func (a *API) federate(w http.ResponseWriter, r *http.Request) {
-	if err := a.federateTo(w, r); err != nil {
-		plainError(w, r, err)
-	}
-}
-
-func (a *API) federateTo(w http.ResponseWriter, r *http.Request) error {
+// scrape.
+func (a *API) federate(w http.ResponseWriter, r *http.Request) error {
 	req, err := newRequest(r)
-	if err != nil {
-		return err
-	}
-	a, explain, err := a.strictly(r.Context(), req.value("region"))
 	if err != nil {
 		return err
 	}
@@ -44,7 +34,7 @@ func (a *API) federateTo(w http.ResponseWriter, r *http.Request) error {
 	a.countReads(r.Context(), sets...)
 	last, closer, err := a.lastSamples(r.Context(), sets)
 	if err != nil {
-		return explain(err)
+		return err
 	}
 	defer closer()
 	if err := querier.AccountOf(r.Context()).Take(familyBytes(last), "the largest metric to federate"); err != nil {

@@ -15,23 +15,6 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// read answers Prometheus' remote-read protocol. Its errors are plain text.
-func (a *API) read(w http.ResponseWriter, r *http.Request) {
-	from, explain, err := a.strictly(r.Context(), r.URL.Query().Get("region"))
-	if err != nil {
-		plainError(w, r, err)
-		return
-	}
-	done, err := a.turn(r.Context())
-	if err == nil {
-		defer done()
-		err = explain(from.readInTurn(w, r))
-	}
-	if err != nil {
-		plainError(w, r, err)
-	}
-}
-
 // turn waits in the queue until a remote read may run. The caller must call done.
 func (a *API) turn(ctx context.Context) (done func(), err error) {
 	start := time.Now()
@@ -47,7 +30,14 @@ func (a *API) turn(ctx context.Context) (done func(), err error) {
 	}, nil
 }
 
-func (a *API) readInTurn(w http.ResponseWriter, r *http.Request) error {
+// read answers Prometheus' remote-read protocol.
+func (a *API) read(w http.ResponseWriter, r *http.Request) error {
+	done, err := a.turn(r.Context())
+	if err != nil {
+		return err
+	}
+	defer done()
+
 	body, err := readBody(r)
 	if err != nil {
 		return err

@@ -53,39 +53,22 @@ func (a *API) over(ctx context.Context, names string, incomplete bool) (*API, Re
 	return &b, regions, nil
 }
 
-// handleRegions calls the handler for several regions. Unless the client rejects that, the answer may be incomplete. It
-// returns false if there are no other regions to ask.
-func (a *API) handleRegions(e endpoint, r request) (ans response, ok bool, err error) {
-	incomplete := true
-	if r.value("partial_response") != "" {
-		if incomplete, err = r.boolean("partial_response"); err != nil {
-			return response{}, true, err
-		}
-	}
-	b, regions, err := a.over(r.Context(), r.value("region"), incomplete)
+// handleRegions calls the handler for several regions. It returns false if there are no other regions to ask.
+func (a *API) handleRegions(e endpoint, r request, partial bool) (ans response, ok bool, err error) {
+	b, regions, err := a.over(r.Context(), r.value("region"), partial)
 	if b == nil {
 		return response{}, err != nil, err
 	}
 	for {
-		ans, err = b.withPolicy(e, r, queryPolicy(incomplete))
+		ans, err = b.withPolicy(e, r, queryPolicy(partial))
 		if !regions.Again() {
 			for _, w := range regions.Warnings() {
 				ans.warnings.Add(w)
 			}
-			return ans, true, regions.Explain(err)
+			return ans, true, suggestPartial(regions.Explain(err), partial)
 		}
 		if ans.done != nil {
 			ans.done()
 		}
 	}
-}
-
-// strictly returns the API for a request whose response has no place for warnings: a region that does not respond is an
-// error. explain is for errors of its engine.
-func (a *API) strictly(ctx context.Context, names string) (_ *API, explain func(error) error, err error) {
-	b, regions, err := a.over(ctx, names, false)
-	if b == nil {
-		return a, func(err error) error { return err }, err
-	}
-	return b, regions.Explain, nil
 }

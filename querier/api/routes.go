@@ -96,10 +96,10 @@ func (a *API) Routes() []Route {
 		routes = append(routes, Route{http.MethodOptions, e.path, http.HandlerFunc(noContent)})
 	}
 	return append(routes,
-		Route{http.MethodPost, "/api/v1/read", a.edge("read", 0, covered(coverage.RemoteRead, a.narrowed(a.read)))},
+		Route{http.MethodPost, "/api/v1/read", a.edge("read", 0, a.withoutWarnings((*API).read))},
 		Route{http.MethodOptions, "/api/v1/read", http.HandlerFunc(noContent)},
 		Route{http.MethodGet, ExportPath, a.edge("export", 0, covered(coverage.ExportAPI, a.narrowed(a.export)))},
-		Route{http.MethodGet, "/federate", a.edge("federate", 0, covered(coverage.RemoteRead, a.narrowed(a.federate)))},
+		Route{http.MethodGet, "/federate", a.edge("federate", 0, a.withoutWarnings((*API).federate))},
 	)
 }
 

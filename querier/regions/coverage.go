@@ -47,13 +47,19 @@ func (r *reply) cover(c coverage.Coverage) {
 	}
 }
 
-// adopt adds what a region's response lacks to the read of ctx. The region has applied the policy.
-func (m *member) adopt(ctx context.Context, c coverage.Coverage) {
+// adopt adds what a region's response lacks to the read of ctx. The region has applied the policy of queries, so adopt fails
+// for a reader that accepts less, such as federation.
+func (m *member) adopt(ctx context.Context, c coverage.Coverage) error {
+	if err := coverage.PolicyOf(ctx).Check(c); err != nil {
+		return err
+	}
+
 	for _, missing := range c.Missing {
 		missing.Warning = m.request.passOn(m.name, missing.String())
 		missing.Region = m.name
 		coverage.Note(ctx, missing)
 	}
+	return nil
 }
 
 // absentLocked records that the region is left out, or replaced by a cluster that may lack samples.

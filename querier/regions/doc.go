@@ -27,16 +27,16 @@
 //
 // # Regions that don't respond
 //
-// While a region works on an answer, it sends a sign of life twice a second. Without one for 2 seconds it is down: it is
-// left out, and so it is from all later queries, at once, until a probe of Regions.Run gets an answer. The probe reads a
-// series, since a region that accepts connections may still be unable to answer.
+// While a region works on an answer, it sends a sign of life twice a second. Without one for 2 seconds it is down, also for
+// all later requests, until a probe of Regions.Run gets an answer. The probe reads a series, since a region that accepts
+// connections may still be unable to answer. A request that allows a partial response leaves the region out, and others fail.
 //
 // A query never has a region in one half only. If one fails after the query has read something from it, Request.Again
 // says so, and the request is answered anew without it.
 //
 // A region may have a copy (package standby of ingest), a cluster with the same samples and the same name. It answers in
-// the place of a region that is down, for the whole of a query: if the region fails in the middle, the request is
-// answered anew as well. The secondary of two active sites is a copy whose answers count as complete. It also answers if
+// the place of a region that is down if the response may be partial, for the whole of a query: if the region fails in the middle,
+// the request is answered anew as well. The secondary of two active sites is a copy whose answers count as complete. It also answers if
 // only the primary lacks samples (complete.go).
 //
 // # Deadlines
@@ -50,8 +50,7 @@
 //
 //   - It waits in queues of its own, here and in the other regions.
 //   - Some metrics, such as the results of global rules, are read only from this cluster and get no Tag (local.go).
-//   - A region that lacks samples after an outage is missing (Options.Waiting), and so is a standby unless the result may be
-//     partial.
+//   - A region that lacks samples after an outage is missing (Options.Waiting).
 //
 // # Messages
 //

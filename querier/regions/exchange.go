@@ -55,14 +55,15 @@ type exchange struct {
 	body     io.ReadCloser // nil before the answer began
 	ended    bool
 
-	count func(bytes int) error   // is told of each message
-	warn  func(text string)       // receives each warning
-	lacks func(coverage.Coverage) // receives what the answer lacks
+	count func(bytes int) error         // is told of each message
+	warn  func(text string)             // receives each warning
+	lacks func(coverage.Coverage) error // receives what the answer lacks, and may refuse it
 }
 
 // exchange prepares a question. Its context ends with ctx.
 func (g *region) exchange(ctx context.Context, q wireRequest) *exchange {
-	x := &exchange{wireRequest: q, to: g, count: func(int) error { return nil }, warn: func(string) {}, lacks: func(coverage.Coverage) {}}
+	x := &exchange{wireRequest: q, to: g, count: func(int) error { return nil }, warn: func(string) {}}
+	x.lacks = func(coverage.Coverage) error { return nil }
 	x.ctx, x.watchdog = remote.NewWatchdog(ctx, silence)
 	return x
 }
@@ -101,7 +102,9 @@ func (x *exchange) Recv(dst []byte) ([]byte, error) {
 			if err := json.Unmarshal(text, &c); err != nil {
 				return nil, x.failed(fmt.Errorf("%w: %w", errMalformed, err))
 			}
-			x.lacks(c)
+			if err := x.lacks(c); err != nil {
+				return nil, err
+			}
 		case kind == frameEnd:
 			x.ended = true
 			_, _ = x.answer.from.ReadByte() // The connection can be used again once it has met the end.
@@ -183,7 +186,7 @@ func (x *exchange) post() (*remote.Response, error) {
 			err = errWaiting
 		case x.needs != "" && resp.Header.Get(declinedHeader) != "":
 			err = errDeclined
-		case x.rule != nil && role.copy && !role.active && !x.incomplete:
+		case role.copy && !role.active && !x.incomplete:
 			err = errStandby
 		default:
 			return resp, nil

@@ -194,7 +194,7 @@ func (m *member) remote(other *region, what demand) leaf.Node {
 		x.rule, x.needs = q.rule, needs
 		x.wasAway = other.wasAwayAlone(what.span)
 		x.warn = func(text string) { q.passOn(m.name, text) }
-		x.lacks = func(c coverage.Coverage) { m.adopt(ctx, c) }
+		x.lacks = func(c coverage.Coverage) error { return m.adopt(ctx, c) }
 		x.count = func(bytes int) error {
 			other.metrics.received.WithLabelValues(other.title).Add(float64(bytes))
 			if q.received.Add(int64(bytes)) <= maxSeriesBytes {

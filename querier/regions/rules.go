@@ -17,7 +17,7 @@ const (
 	waitingHeader = "Barograph-Waiting"
 )
 
-// The reasons why a region that responds is missing for a global rule.
+// The reasons why a region that responds is missing: the first for a global rule, and the second for any request that must be complete.
 var (
 	errWaiting = errors.New("it is waiting for samples after an outage")
 	errStandby = errors.New("its URLs lead to a standby, which may lack the newest samples")

@@ -140,3 +140,16 @@ func TestActivePair(t *testing.T) {
 		check()
 	})
 }
+
+func TestStandbyUnderURLsServesOnlyPartialResponses(t *testing.T) {
+	inWorld(t, querier.Options{}, func(w *world) {
+		w.regions["c"].opts.Until = now
+
+		_, err := w.evaluate(w.ask(All, false), "count(up)")
+		require.ErrorContains(t, err, "region c: its URLs lead to a standby")
+
+		v, warnings, _ := w.value("count(up)")
+		require.Equal(t, 30.0, v)
+		require.Contains(t, warnings, "region c: the response comes from its standby")
+	})
+}

@@ -175,8 +175,9 @@ func (w *world) value(expr string) (float64, string, time.Duration) {
 }
 
 func (w *world) evaluate(q *Request, expr string) (float64, error) {
+	opts := querier.QueryOptions{Policy: (&wireRequest{incomplete: q.incomplete}).policy()}
 	for {
-		res, err := q.Instant(context.Background(), expr, now(), querier.QueryOptions{})
+		res, err := q.Instant(context.Background(), expr, now(), opts)
 		again := q.Again()
 		if err != nil && again {
 			continue

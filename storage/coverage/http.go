@@ -12,6 +12,9 @@ import (
 // Header has the Summary of a response's coverage. Releases before 0.6.0 do not send it.
 const Header = "X-Barograph-Coverage"
 
+// PartialRemedy ends the error of a request that may succeed with partial_response. barograph import searches errors for it.
+const PartialRemedy = "add partial_response=true to accept an incomplete result"
+
 // maxHeaderRuns keeps the header below 2 KiB. Proxies commonly allow 4 KiB for all headers.
 const maxHeaderRuns = 8
 

@@ -30,7 +30,7 @@ type Policy uint8
 const (
 	// Query is for queries, lookups, backtests and the requests of other regions.
 	Query Policy = iota + 1
-	// PartialQuery is for the same readers with partial_response.
+	// PartialQuery is for the same readers, remote read and federation with partial_response.
 	PartialQuery
 	// Cache is for the result cache.
 	Cache
@@ -38,7 +38,7 @@ const (
 	Rule
 	// PartialRule is for global rules with partial_response, and their backtests.
 	PartialRule
-	// RemoteRead is for remote read and federation.
+	// RemoteRead is for remote read and federation, whose clients see no warnings.
 	RemoteRead
 	// ExportAPI is for the endpoint that barograph export and barograph import read.
 	ExportAPI
@@ -63,7 +63,7 @@ var table = [...][len(causes)]Action{
 	Cache:        {Skip, Skip, Skip, Skip, Skip, Skip, Skip, Skip},
 	Rule:         {Fail, Warn, Warn, Warn, Warn, Defer, Fail, Warn},
 	PartialRule:  {Warn, Warn, Warn, Warn, Warn, Defer, Warn, Warn},
-	RemoteRead:   {Fail, Warn, Warn, Warn, Warn, Warn, Fail, Warn},
+	RemoteRead:   {Fail, Fail, Fail, Warn, Fail, Fail, Fail, Warn},
 	ExportAPI:    {Fail, Fail, Warn, Warn, Warn, Warn, Fail, Warn},
 	Command:      {Fail, Fail, Fail, Fail, Fail, Fail, Fail, Fail},
 	AllowMissing: {Fail, Warn, Warn, Warn, Warn, Warn, Warn, Warn},

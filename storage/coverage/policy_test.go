@@ -12,7 +12,7 @@ import (
 func TestDocsHaveTheTable(t *testing.T) {
 	readers := [len(table)]string{
 		Query:        "Queries, lookups, backtests and other regions",
-		PartialQuery: "The same with `partial_response=true`",
+		PartialQuery: "Any of these, remote read and federation with `partial_response=true`",
 		Cache:        "The result cache",
 		Rule:         "Rules",
 		PartialRule:  "Global rules with `partial_response: true`",

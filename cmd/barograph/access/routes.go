@@ -43,7 +43,7 @@ const (
 	otlp
 )
 
-// Route has the permissions for a URL, and the limit for its body. That also holds below the route prefixes, and below /region/NAMES.
+// Route has the permissions for a URL, and the limit for its body. That also holds below the route prefixes, /partial and /region/NAMES.
 type Route struct {
 	Port Port
 	// Pattern is that of http.ServeMux.

@@ -72,7 +72,7 @@ func TestOldRegionIsRefused(t *testing.T) {
 	write(t, eu, "m 1\n")
 	write(t, us, "m 2\n")
 
-	query := "/api/v1/query?region=all&query=" + url.QueryEscape("sum(last_over_time(m[1h]))")
+	query := "/api/v1/query?region=all&partial_response=true&query=" + url.QueryEscape("sum(last_over_time(m[1h]))")
 	nodes.await(us, query, `"2"]`, "region eu", "too old")
 	nodes.await(eu, query, `"1"]`, "region us", "too old")
 	nodes.await(us, problemsPath, "peer-too-old", `the region \"eu\"`, "the region that asks from")

@@ -47,7 +47,7 @@ barograph:
 		path = strings.NewReplacer("{$}", "", "...", "", "{", "", "}", "").Replace(path)
 		prefixes := []string{"", "/prometheus", "/own"}
 		if route.Port == access.MainPort && route.Effect == access.Reads {
-			prefixes = append(prefixes, "/region/all", "/own/region/other")
+			prefixes = append(prefixes, "/region/all", "/own/partial/region/other")
 		}
 		for _, prefix := range prefixes {
 			refused := ports[route.Port].status(method, prefix+path) == http.StatusUnauthorized

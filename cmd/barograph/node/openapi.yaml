@@ -564,6 +564,7 @@ paths:
       parameters:
       - $ref: '#/components/parameters/encoding'
       - $ref: '#/components/parameters/region'
+      - $ref: '#/components/parameters/partial_response'
       - $ref: '#/components/parameters/extra_label'
       - $ref: '#/components/parameters/extra_filters'
       requestBody:
@@ -658,6 +659,7 @@ paths:
       parameters:
       - $ref: '#/components/parameters/matches'
       - $ref: '#/components/parameters/region'
+      - $ref: '#/components/parameters/partial_response'
       - $ref: '#/components/parameters/extra_label'
       - $ref: '#/components/parameters/extra_filters'
       responses:
@@ -2331,7 +2333,7 @@ components:
     partial_response:
       name: partial_response
       in: query
-      description: Returns a result even if no node can read some shards; `warnings` has their numbers.
+      description: Returns a result even if shards or regions are unavailable; `warnings` and the header X-Barograph-Coverage say what it lacks.
       schema: {$ref: '#/components/schemas/Boolean'}
     use_start_timestamps: {name: X-Prometheus-Use-Start-Timestamps, in: header, schema: {$ref: '#/components/schemas/Boolean'}}
     encoding: {name: Content-Encoding, in: header, description: '`snappy` or `zstd` for remote write, and `snappy` for remote read.', schema: {enum: [snappy, zstd]}}

@@ -72,24 +72,24 @@ func (n *Node) regionClient(c promconfig.HTTPClientConfig, key string) *http.Cli
 	return remote.NewClient(c, key, dial)
 }
 
-// regional serves /region/NAMES/... as the same URL with the parameter region, for clients that can't add one. What
-// changes something has no such URL.
-func (n *Node) regional(w http.ResponseWriter, r *http.Request) {
+// withPathParameters serves /partial/... as the same URL with partial_response=true, and /region/NAMES/... as that with the parameter
+// region, for clients that can't add parameters. The prefixes can be combined in this order. What changes something has no such URL.
+func (n *Node) withPathParameters(w http.ResponseWriter, r *http.Request) {
 	m := n.handler.Load()
-	const prefix = "/region/"
-	rest, ok := strings.CutPrefix(r.URL.Path, prefix)
-	if !ok || len(n.file.Load().Regions()) == 0 {
+	u := *r.URL
+	if strings.HasPrefix(u.Path, "/partial/") {
+		cutSegment(&u)
+		u.RawQuery += "&partial_response=true" // The request's own value comes first, and counts.
+	}
+	if strings.HasPrefix(u.Path, "/region/") && len(n.file.Load().Regions()) > 0 {
+		cutSegment(&u)
+		u.RawQuery = "region=" + url.QueryEscape(cutSegment(&u)) + "&" + u.RawQuery
+	}
+	if u.Path == r.URL.Path {
 		m.ServeHTTP(w, r)
 		return
 	}
-	names, path, _ := strings.Cut(rest, "/")
-	u := *r.URL
-	u.Path = "/" + path
-	if u.RawPath != "" {
-		_, raw, _ := strings.Cut(strings.TrimPrefix(u.RawPath, prefix), "/")
-		u.RawPath = "/" + raw
-	}
-	u.RawQuery = "region=" + url.QueryEscape(names) + "&" + u.RawQuery
+
 	inner := *r
 	inner.URL = &u
 	if r.Method != http.MethodGet && r.Method != http.MethodHead && r.Method != http.MethodOptions {
@@ -99,4 +99,15 @@ func (n *Node) regional(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	m.ServeHTTP(w, &inner)
+}
+
+// cutSegment removes the first segment of a URL's path, and returns it.
+func cutSegment(u *url.URL) string {
+	first, rest, _ := strings.Cut(strings.TrimPrefix(u.Path, "/"), "/")
+	u.Path = "/" + rest
+	if u.RawPath != "" {
+		_, rest, _ = strings.Cut(strings.TrimPrefix(u.RawPath, "/"), "/")
+		u.RawPath = "/" + rest
+	}
+	return first
 }

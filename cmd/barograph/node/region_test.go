@@ -104,7 +104,10 @@ func TestRegionWithUsers(t *testing.T) {
 	put(t, cfg, "right", "secret")
 	put(t, cfg, "wrong", "guess")
 	bj := start(t, cfg)
-	const query = "/api/v1/query?query=m&region=all"
+	const (
+		strict = "/region/all/api/v1/query?query=m"
+		query  = "/partial" + strict
+	)
 	_, text := bj.do(http.MethodGet, query, "")
 	require.NotContains(t, text, "warnings")
 
@@ -114,9 +117,13 @@ func TestRegionWithUsers(t *testing.T) {
 	require.Contains(t, text, "region shanghai is left out")
 	require.Contains(t, text, "401 Unauthorized: check the credentials")
 	require.NotContains(t, text, "guess")
-	resp, text := bj.do(http.MethodGet, query+"&partial_response=false", "")
-	require.Equal(t, http.StatusServiceUnavailable, resp.StatusCode)
-	require.Contains(t, text, `"error":"region shanghai: `)
+	for _, path := range []string{strict, query + "&partial_response=false", "/region/all/federate?match[]=m"} {
+		resp, text := bj.do(http.MethodGet, path, "")
+		require.Equal(t, http.StatusServiceUnavailable, resp.StatusCode, path)
+		require.Regexp(t, "region shanghai: .*; add partial_response=true", text)
+	}
+	require.Equal(t, http.StatusOK, bj.status(http.MethodGet, "/partial/region/all/federate?match[]=m"))
+	require.Equal(t, http.StatusNotFound, bj.status(http.MethodPost, "/partial/api/v1/import/prometheus"))
 
 	ca = "none"
 	require.NoError(t, os.WriteFile(cfg.ConfigFile, []byte(entry("right")), 0o600))

@@ -146,7 +146,7 @@ func effectOf(pattern string) access.Effect {
 
 // root serves the routes of the moment.
 func (n *Node) root() http.Handler {
-	routes := server.TrustOrigins(n.cfg.TrustedOrigins, "/api/v2/", http.HandlerFunc(n.regional))
+	routes := server.TrustOrigins(n.cfg.TrustedOrigins, "/api/v2/", http.HandlerFunc(n.withPathParameters))
 	return n.prefixed(server.TrustExternalURL(n.cfg.Web.ExternalURL, routes))
 }
 

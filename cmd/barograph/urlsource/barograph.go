@@ -106,7 +106,7 @@ func lackOf(err error) coverage.Coverage {
 // fallsBack reports whether remote read would return the samples that the chunk API has refused.
 func (s *Source) fallsBack(err error) bool {
 	lack := lackOf(err)
-	return s.mayFallBack && !lack.Complete() && coverage.RemoteRead.Check(lack) == nil
+	return s.mayFallBack && !lack.Complete() && coverage.Import.Check(lack) == nil
 }
 
 // fallBack records the reason of a refusal, which the remote read that follows may no longer report.

@@ -101,7 +101,8 @@ func refusalOf(resp *http.Response, content io.Reader) error {
 	text := excerpt.Tail(apiclient.ErrorText(raw), maxShownBytes, "...")
 	err = fmt.Errorf("%d %s: %s", resp.StatusCode, http.StatusText(resp.StatusCode), strings.ToValidUTF8(text, ""))
 	if resp.StatusCode == http.StatusServiceUnavailable {
-		err = unavailableError{error: err, lacks: coverage.FromWarnings(string(raw))}
+		reason := string(raw)
+		err = unavailableError{error: err, lacks: coverage.FromWarnings(reason), offersPartial: strings.Contains(reason, coverage.PartialRemedy)}
 	}
 	return httpretry.WithStatus(err, resp.StatusCode, resp.Header)
 }

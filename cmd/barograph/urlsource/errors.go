@@ -25,6 +25,8 @@ var (
 type unavailableError struct {
 	error
 	lacks coverage.Coverage
+	// offersPartial is set if the request may succeed with partial_response.
+	offersPartial bool
 }
 
 // Servers report their limits with various statuses, so only the text tells.

@@ -9,6 +9,7 @@ import (
 	"hash/crc32"
 	"io"
 	"net/http"
+	"net/url"
 	"strings"
 
 	"github.com/klauspost/compress/snappy"
@@ -43,8 +44,22 @@ var (
 	}
 )
 
-// read makes one request by remote read.
+// read makes one request by remote read. If a Barograph refuses it for lack of samples, read asks for the remaining ones, and the
+// caller's policy decides about them. Other servers never get that parameter, since they would not say what they leave out.
 func (s *Source) read(ctx context.Context, q query, visit Visitor) (coverage.Coverage, error) {
+	covered, refusal := s.readWith(ctx, q, nil, visit)
+	if unavailable, _ := errors.AsType[unavailableError](refusal); !unavailable.offersPartial {
+		return covered, refusal
+	}
+
+	covered, err := s.readWith(ctx, q, url.Values{"partial_response": {"true"}}, visit)
+	if err == nil && coverage.Import.Check(covered) != nil { // The refusal is retried until the replicas are back.
+		return coverage.Coverage{}, refusal
+	}
+	return covered, err
+}
+
+func (s *Source) readWith(ctx context.Context, q query, params url.Values, visit Visitor) (coverage.Coverage, error) {
 	asked := &prompb.Query{StartTimestampMs: q.span.Mint, EndTimestampMs: q.span.Maxt}
 	for _, m := range q.matchers {
 		asked.Matchers = append(asked.Matchers, &prompb.LabelMatcher{Type: matcherTypes[m.Type], Name: m.Name, Value: m.Value})
@@ -61,7 +76,7 @@ func (s *Source) read(ctx context.Context, q query, visit Visitor) (coverage.Cov
 		"Content-Type": {"application/x-protobuf"}, "Content-Encoding": {"snappy"}, "Accept-Encoding": {"snappy"},
 		"X-Prometheus-Remote-Read-Version": {"0.1.0"},
 	}
-	return s.do(ctx, request{path: readPath, header: header, body: snappy.Encode(nil, encoded)}, func(h http.Header, from io.Reader) error {
+	return s.do(ctx, request{path: readPath, query: params, header: header, body: snappy.Encode(nil, encoded)}, func(h http.Header, from io.Reader) error {
 		switch kind := h.Get("Content-Type"); {
 		case strings.HasPrefix(kind, "application/x-streamed-protobuf"):
 			return s.decodeFrames(from, visit)

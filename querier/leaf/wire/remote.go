@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 
 	"github.com/prometheus/prometheus/model/labels"
 
@@ -108,6 +109,8 @@ type response struct {
 	size int64              // of all batches
 	see  func(leaf.Reading) // nil once it was called
 	read leaf.Reading
+
+	otherRegion bool
 }
 
 func (r *Remote) ask(ctx context.Context, method string, req *request, take func(int64) error) (*response, error) {
@@ -126,7 +129,7 @@ func (r *Remote) ask(ctx context.Context, method string, req *request, take func
 		conn.Close()
 		return nil, because(ctx, err)
 	}
-	a := &response{ctx: ctx, conn: conn, take: take, see: leaf.ObserverOf(ctx)}
+	a := &response{ctx: ctx, conn: conn, take: take, see: leaf.ObserverOf(ctx), otherRegion: r.OtherRegion}
 	a.conn = received{conn, &a.read.Received}
 	return a, nil
 }
@@ -176,7 +179,12 @@ func (a *response) next(items func() int) ([]byte, error) {
 		return nil, malformed("kind %d in a response", kind)
 	}
 	a.done = true
-	_, _ = a.conn.Recv(nil) // The handler returns at once, so there is nothing to cancel.
+
+	// The handler returns at once, so there is nothing to cancel. A region says only now what its response lacks.
+	if _, err := a.conn.Recv(nil); a.otherRegion && err != nil && !errors.Is(err, io.EOF) {
+		return nil, because(a.ctx, err)
+	}
+
 	said, err := decodeEnd(body, items())
 	said.Received = a.read.Received
 	a.read = said

@@ -17,13 +17,13 @@ import (
 
 func seconds(t time.Time) string { return fmt.Sprint(t.Unix()) }
 
-func (r reading) query() outcome { return r.instant(url.Values{"partial_response": {"false"}}) }
+func (r reading) query() outcome { return r.instant(url.Values{}) }
 
 func (r reading) partialQuery() outcome { return r.instant(url.Values{"partial_response": {"true"}}) }
 
 func (r reading) otherRegion() outcome {
 	r.node, r.local = r.observer, true
-	return r.instant(url.Values{"region": {homeRegion}})
+	return r.instant(url.Values{"region": {homeRegion}, "partial_response": {"true"}})
 }
 
 func (r reading) instant(params url.Values) outcome {
@@ -39,7 +39,7 @@ func (r reading) labelValues() outcome { return r.lookUp("/api/v1/label/i/values
 func (r reading) series() outcome { return r.lookUp("/api/v1/series") }
 
 func (r reading) lookUp(path string) outcome {
-	params := url.Values{"match[]": {"some"}, "start": {seconds(r.old)}, "end": {seconds(r.old)}, "partial_response": {"false"}}
+	params := url.Values{"match[]": {"some"}, "start": {seconds(r.old)}, "end": {seconds(r.old)}}
 
 	var found []json.RawMessage
 	return r.classifyJSON(r.send(http.MethodGet, r.address(path, params), ""), &found, func() int { return len(found) })
@@ -115,14 +115,23 @@ func (r reading) federate() outcome {
 }
 
 func (r reading) remoteReadSamples() outcome {
-	return r.remoteRead(prompb.ReadRequest_SAMPLES, countSampled)
+	return r.remoteRead(prompb.ReadRequest_SAMPLES, url.Values{}, countSampled)
+}
+
+func (r reading) partialRemoteRead() outcome {
+	return r.remoteRead(prompb.ReadRequest_SAMPLES, url.Values{"partial_response": {"true"}}, countSampled)
+}
+
+func (r reading) remoteReadOfOtherRegion() outcome {
+	r.node, r.local = r.observer, true
+	return r.remoteRead(prompb.ReadRequest_SAMPLES, url.Values{"region": {homeRegion}}, countSampled)
 }
 
 func (r reading) remoteReadChunks() outcome {
-	return r.remoteRead(prompb.ReadRequest_STREAMED_XOR_CHUNKS, countStreamed)
+	return r.remoteRead(prompb.ReadRequest_STREAMED_XOR_CHUNKS, url.Values{}, countStreamed)
 }
 
-func (r reading) remoteRead(format prompb.ReadRequest_ResponseType, countSeries func([]byte) (int, error)) outcome {
+func (r reading) remoteRead(format prompb.ReadRequest_ResponseType, params url.Values, countSeries func([]byte) (int, error)) outcome {
 	request := prompb.ReadRequest{
 		AcceptedResponseTypes: []prompb.ReadRequest_ResponseType{format},
 		Queries: []*prompb.Query{{
@@ -135,7 +144,7 @@ func (r reading) remoteRead(format prompb.ReadRequest_ResponseType, countSeries 
 		return unexpected("%v", err)
 	}
 
-	resp := r.send(http.MethodPost, r.address("/api/v1/read", url.Values{}), string(s2.EncodeSnappy(nil, body)))
+	resp := r.send(http.MethodPost, r.address("/api/v1/read", params), string(s2.EncodeSnappy(nil, body)))
 	return r.classifyResponse(resp, func() (int, error) { return countSeries(resp.body) })
 }
 

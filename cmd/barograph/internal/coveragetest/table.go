@@ -30,8 +30,7 @@ type row [len(scenarios)]outcome
 // table is deliberately not derived from the policies in package coverage.
 //
 // The columns are: healthy, unreachable, isolated, lost, dropped, on a down node, copying, region down. In the last one, all
-// readers that can read other regions do so. An isolated node has no leader, so it evaluates no rules. It also can't read the
-// present, which federation needs.
+// readers that can read other regions do so. An isolated node has no leader, so it evaluates no rules.
 var table = []struct {
 	want row
 	name string
@@ -46,9 +45,11 @@ var table = []struct {
 	{row{whole, fails, warns, warns, warns, warns, warns, fails}, "backtest", reading.backtest},
 	{row{whole, fails, fails, fails, fails, fails, fails, whole}, "backfill", reading.backfill},
 	{row{whole, fails, warns, warns, warns, warns, warns, whole}, "backfill --allow-missing", allowingMissing(reading.backfill)},
-	{row{whole, fails, warns, warns, warns, warns, warns, fails}, "remote read", reading.remoteReadSamples},
-	{row{whole, fails, warns, warns, warns, warns, warns, fails}, "streamed remote read", reading.remoteReadChunks},
-	{row{whole, fails, fails, warns, warns, warns, warns, fails}, "federation", reading.federate},
+	{row{whole, fails, fails, fails, warns, fails, fails, fails}, "remote read", reading.remoteReadSamples},
+	{row{whole, fails, fails, fails, warns, fails, fails, fails}, "streamed remote read", reading.remoteReadChunks},
+	{row{whole, fails, fails, fails, warns, fails, fails, fails}, "federation", reading.federate},
+	{row{whole, warns, warns, warns, warns, warns, warns, warns}, "partial remote read", reading.partialRemoteRead},
+	{row{whole, fails, fails, fails, warns, fails, fails, whole}, "remote read of another region", reading.remoteReadOfOtherRegion},
 	{row{whole, fails, fails, fails, fails, fails, fails, whole}, "export", reading.export},
 	{row{whole, fails, fails, warns, warns, warns, warns, whole}, "export --allow-missing", allowingMissing(reading.export)},
 	{row{whole, fails, failsAtEnd, failsAtEnd, failsAtEnd, failsAtEnd, failsAtEnd, whole}, "import", reading.importFromURL},

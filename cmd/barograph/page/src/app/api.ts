@@ -67,7 +67,8 @@ export const requestHeaders = new Headers()
 
 /** ask asks the node. The path is relative, as api/v1/query is. With post the request may change something. */
 export async function ask<T>(path: string, params: Params = {}, options: { signal?: AbortSignal; post?: boolean; begun?: () => void } = {}): Promise<Answer<T>> {
-  const query = form(params).toString()
+  // The page shows warnings, so a region that is down need not hide the others.
+  const query = form(params.region ? { partial_response: true, ...params } : params).toString()
   const long = query.length > longestAddress && /^api\/v1\/(query|query_range|query_exemplars|series|labels|parse_query|format_query|status\/empty)$/.test(path)
   const init: RequestInit = { signal: options.signal, headers: requestHeaders }
   if (options.post || long) Object.assign(init, { method: 'POST', body: new URLSearchParams(query) })

@@ -62,7 +62,7 @@ function extensions({ now, own, way }: Writing) {
     completeStrategy: {
       promQL(context) {
         const { region } = now.current
-        const complete = completers.get(region) ?? newCompleteStrategy({ remote: { url: region ? `region/${encodeURIComponent(region)}` : '.', requestHeaders } })
+        const complete = completers.get(region) ?? newCompleteStrategy({ remote: { url: region ? `partial/region/${encodeURIComponent(region)}` : '.', requestHeaders } })
         completers.set(region, complete)
         const result = complete.promQL(context)
         return result instanceof Promise ? result.then(presentCompletions) : presentCompletions(result)

@@ -1,5 +1,6 @@
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks'
 import { ask } from '../app/api'
+import { Remarks } from '../app/parts'
 import { showSpan } from '../app/time'
 import { may } from '../app/user'
 import { Chart, type ChartLine } from '../chart/chart'
@@ -61,15 +62,21 @@ export function Condition({ report, expr, global, onMargins, onShorten }: Props)
   // The last step is the end of the range, so that the samples of a new node do not fall between two steps.
   const end = report.end - report.queryOffset
   const start = end - Math.floor((report.end - report.start) / step) * step
-  const [{ lines, first = Infinity, cut, error }, set] = useState<{ lines?: ChartLine[]; first?: number; cut?: boolean; error?: string }>(
-    {},
-  )
+  const [{ lines, first = Infinity, cut, warnings, error }, set] = useState<{
+    lines?: ChartLine[]
+    first?: number
+    cut?: boolean
+    warnings?: string[]
+    error?: string
+  }>({})
   useEffect(() => {
     if (!may(path)) return
     const control = new AbortController()
     const params = { start, end, step, limit: maxSeries, region: global ? 'all' : undefined }
+    const missing = new Set<string>()
     const load = async (queries: string[]) => {
       const answers = await Promise.all(queries.map((query) => ask<{ result: Series[] }>(path, { ...params, query }, control)))
+      for (const w of answers.flatMap((a) => a.warnings)) if (!w.includes('truncated due to limit')) missing.add(w)
       return answers.flatMap((a) => a.data.result).filter((s) => s.values)
     }
     set({})
@@ -77,7 +84,7 @@ export function Condition({ report, expr, global, onMargins, onShorten }: Props)
       ([series, bounds]) => {
         const dashed = linesOf(bounds, report).map((l) => ({ ...l, name: `Threshold ${l.name}`, dash: [6, 4], fill: 0 }))
         const first = Math.min(...series.map((s) => s.values?.[0]?.[0] ?? Infinity))
-        set({ lines: [...linesOf(series, report), ...dashed], first, cut: series.length > maxLines })
+        set({ lines: [...linesOf(series, report), ...dashed], first, cut: series.length > maxLines, warnings: [...missing] })
       },
       (e: Error) => control.signal.aborted || set({ error: e.message }),
     )
@@ -113,6 +120,7 @@ export function Condition({ report, expr, global, onMargins, onShorten }: Props)
   )
   return (
     <Card title="Expression" actions={actions}>
+      <Remarks warnings={warnings} />
       <div class="backtest-graph" ref={host}>
         {error ? (
           <EmptyState icon="alert" title="The graph could not be loaded.">
