@@ -89,6 +89,8 @@
 // rules are deferred without losing a timestamp. Alerting rules that missing series cannot trigger are evaluated meanwhile: see
 // backlog.go. The same applies once some shards have had no write quorum for 30 seconds (partialoutage.go).
 //
+// Alerting rules that read lost samples are held in the same way, until the loss is announced or for five minutes (loss.go).
+//
 // An active site copies the time of a long outage from the other site, including the results of rules. Meanwhile it leaves the
 // rules that read this time to that site (othersite.go), and afterwards it records what is still missing (makeup.go).
 package ruler

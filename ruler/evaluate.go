@@ -47,6 +47,8 @@ type evaluation struct {
 	makesUp bool
 	// replaced has the outputs in which new rules of the group replace removed ones.
 	replaced map[output]*replacement
+	// lossHolds belongs to the runner. It is nil in tests of rules and dry runs, which hold nothing.
+	lossHolds lossHolds
 
 	// held counts the labels and annotations of all alerts. The caller of run releases it.
 	held alert.Memory
@@ -84,6 +86,7 @@ type result struct {
 	alerts  []*alert.Alert // of an alerting rule
 	found   []alert.Found  // by its expression; only an active site keeps them
 	lacked  ledger.Lack
+	held    bool // the rule has read lost samples; see loss.go
 	usable  bool // the rule has a result, even if parts of it failed
 }
 
@@ -155,7 +158,7 @@ func (e *evaluation) evaluateRule(ctx context.Context, r *rules.Rule) {
 	}
 
 	report := ledger.Report{ID: r.ID, Seconds: time.Since(began).Seconds(), ReadsDeltas: misreadsDeltas.Load(), Lacked: res.lacked, Missing: missing}
-	if missing != "" {
+	if missing != "" || res.held && !res.usable {
 		e.continueLater(&report)
 	}
 	e.counts.evaluations.Inc()
@@ -248,10 +251,15 @@ func (e *evaluation) failed(ctx context.Context, rule int, err error) {
 func (e *evaluation) query(ctx context.Context, res *result) error {
 	r := res.rule
 	vector, err := e.queryOf(e.group)(ctx, r.Query(), e.queryTime())
-	var lacking error
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
+	}
+
+	var lacking error
+	res.held = r.Kind == rules.Alerting && e.holdsForLoss(ctx, r)
+	switch {
+	case res.held && r.NeedsAllSeries():
+		return nil
 	case r.Kind == rules.Alerting && len(vector) > e.opts.MaxAlerts:
 		return e.tooManyAlerts(vector)
 	case r.Kind == rules.Alerting:

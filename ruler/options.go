@@ -99,6 +99,9 @@ type Options struct {
 	// is none. It may be nil.
 	MergedUntil func() int64
 
+	// LossAnnounced reports whether somebody has been told of the samples that this cluster has lost. It may be nil.
+	LossAnnounced func() bool
+
 	// OtherSite is nil unless this cluster is one of two active sites.
 	OtherSite func() OtherSite
 

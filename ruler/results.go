@@ -69,7 +69,7 @@ func (e *evaluation) alerting(ctx context.Context, res *result, vector promql.Ve
 	}
 	step := alert.Rule{
 		For: r.For, KeepFiringFor: r.KeepFiringFor, Limit: e.group.Limit, Away: e.coverage.away,
-		Hold: e.coverage.hold, HoldBefore: e.coverage.holdBefore, HoldFiring: e.coverage.backlog,
+		Hold: e.coverage.hold, HoldBefore: e.coverage.holdBefore, HoldFiring: e.coverage.backlog || res.held,
 	}
 	current := found
 	if e.coverage.readsMissing(r) {

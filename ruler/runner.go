@@ -47,6 +47,7 @@ type runner struct {
 
 	labelCheck labelCheck
 	unwritable unwritable
+	lossHolds  lossHolds
 
 	// added has the outputs of the group's new rules, for as long as they may have to end the series of removed ones.
 	added   map[output]bool
@@ -76,12 +77,14 @@ func (r *Ruler) newRunner(g *ledger.Group, p *parsed, before *runner) *runner {
 		memory:     r.remember(g, before),
 		account:    &seriesAccount{budget: r.budget},
 		started:    time.Now(),
+		lossHolds:  resumeLossHolds(g.Rules, r.opts.Clock.Now()),
 	}
 	u.cheap = g.At != 0 && wasCheap(g.Mode, min(g.Cost, g.Seconds), g.Seconds)
 	if before != nil {
 		u.forced, u.relabelled = before.forced, before.relabelled
 		u.account, u.madeUp, u.lacked = before.account, before.madeUp, before.lacked
 		u.unwritable, u.seamClosed = before.unwritable, before.seamClosed
+		maps.Copy(u.lossHolds, before.lossHolds)
 		u.account.keep(u.group.Rules, u.memory.series) // Removed rules make room for new ones.
 	}
 	if t := &r.opts.Takeover; t.concerns(u.at, u.since) { // What the ledger may have is of a time before the other cluster.
@@ -276,7 +279,7 @@ func (u *runner) continues() int64 {
 func (u *runner) evaluation(at int64) *evaluation {
 	return &evaluation{
 		Ruler: u.Ruler, group: u.group, counts: u.metrics.group(u.group.Key), expand: u.expand, at: at, since: u.since, before: u.memory,
-		coverage: u.coverage(at), continues: u.continues(), needs: u.semaphores(u.group, u.cheap), account: u.account,
+		coverage: u.coverage(at), continues: u.continues(), needs: u.semaphores(u.group, u.cheap), account: u.account, lossHolds: u.lossHolds,
 		out: ledger.Evaluated{Owner: u.group.Owner, Namespace: u.group.Key.Namespace, Name: u.group.Key.Name, Lease: u.lease, Edit: u.edit},
 	}
 }

@@ -22,6 +22,7 @@ const (
 // The version that each feature of this release needs.
 const (
 	NormalizedForwarding = Release090 // Nodes validate and normalize histograms before they forward them.
+	AnnouncedLosses      = Release090 // Nodes publish that they have sent BarographSamplesLost.
 )
 
 // TooOld follows the name of a site or a region that is refused.

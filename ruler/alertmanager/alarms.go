@@ -190,6 +190,7 @@ func (a *Alertmanager) checkAlarms(ctx context.Context, alarms map[alarmKey]*ala
 			delete(alarms, key)
 		}
 	}
+	a.publishLoss(alarms, causes)
 }
 
 // endNamed makes one attempt to send the ends of the alarms about the other site, which concern the role that the node is leaving.

@@ -35,6 +35,7 @@ type Alertmanager struct {
 
 	watchesAlarms atomic.Bool
 	alarmRequests chan chan struct{} // from SendAlarms to WatchAlarms, which closes each when it is done
+	announcedLoss bool               // as WatchAlarms has last published it
 
 	changing sync.Mutex // held to replace setup
 	setup    atomic.Pointer[setup]

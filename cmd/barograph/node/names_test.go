@@ -36,7 +36,7 @@ func TestGoldenNames(t *testing.T) {
 	var names nameSet
 	bubble.Test(t, func(t *testing.T) { newNames(t, &names).run() })
 	names.add(fileNames, rareFiles...)
-	names.add(gossipNames, "halted", "remote_write.off", "replaces", "upgrade") // These are rare too.
+	names.add(gossipNames, "halted", "loss.announced", "remote_write.off", "replaces", "upgrade") // These are rare too.
 	names.add(methodNames, "alertmanager.send", "site.refusals")
 	var b strings.Builder
 	for _, heading := range []string{methodNames, connectionNames, stateNames, gossipNames, fileNames} {

@@ -15,6 +15,7 @@ import (
 	"github.com/barograph-db/barograph/querier/leaf"
 	"github.com/barograph-db/barograph/ruler"
 	"github.com/barograph-db/barograph/ruler/alert"
+	"github.com/barograph-db/barograph/ruler/alertmanager"
 	"github.com/barograph-db/barograph/ruler/arrival"
 	"github.com/barograph-db/barograph/ruler/assign"
 	"github.com/barograph-db/barograph/ruler/ledger"
@@ -50,7 +51,8 @@ func (s *stack) openRules(*scope) (err error) {
 		ExternalURL: s.external, Resend: time.Duration(c.ResendDelay), CatchUp: time.Duration(c.CatchUp),
 		Grace: time.Duration(c.Grace), GraceIsLimit: c.GraceGiven,
 		Concurrency: c.MaxConcurrentEvals, Timeout: time.Duration(s.options.Query.Timeout),
-		Takeover: s.takeover(), MergedUntil: s.mergedUntil, Clock: s.clock, Logger: s.logger, Registerer: s.registry,
+		LossAnnounced: func() bool { return alertmanager.LossAnnounced(s.peers) },
+		Takeover:      s.takeover(), MergedUntil: s.mergedUntil, Clock: s.clock, Logger: s.logger, Registerer: s.registry,
 	}
 	if s.duties.Pairs {
 		opts.OtherSite = func() ruler.OtherSite { return ruler.OtherSite(s.site.Load().Coverage()) }
