@@ -93,6 +93,8 @@ type DB struct {
 	spillFailed atomic.Int64
 	// keptFrom is the time before which retention has dropped parts.
 	keptFrom atomic.Int64
+	// limitReached is Extent.LimitReached.
+	limitReached atomic.Int64
 	// lostParts does not change after Open.
 	lostParts []LostPart
 	// mixedWidths says that any part may have downsampled histograms of any width: the format has withWidths.

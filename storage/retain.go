@@ -62,7 +62,8 @@ func (db *DB) retainLocked(ctx context.Context, now time.Time) error {
 	if !db.clockOnTrial() {
 		before = db.expiry(db.opts.Clock.Reached(now))
 	}
-	excess := oversize(list, db.retention.Load().Bytes)
+	limit := db.retention.Load().Bytes
+	excess := oversize(list, limit)
 	folding := db.downsamplePolicy(list, now.UnixMilli())
 	if job, ok := folding.next(list); ok && job.samples && excess > 0 {
 		// Downsampling frees space and loses less. It can wait for the rewrite of a day, but not for that of a month.
@@ -74,6 +75,9 @@ func (db *DB) retainLocked(ctx context.Context, now time.Time) error {
 		p := parts[i]
 		db.abandonReaderOf(p)
 		db.keptFrom.Store(max(db.keptFrom.Load(), p.Meta().MaxT+1))
+		if list[i].maxT >= db.expiry(now)(list[i].width) {
+			db.limitReached.Store(limit)
+		}
 		db.supersede([]*part{p})
 		if err := db.dropGone(ctx); err != nil {
 			return err

@@ -46,15 +46,22 @@ func (o *Options) retention() *Retention {
 type Extent struct {
 	// Oldest has the earliest timestamp of each resolution that exists, by the width of its windows. Raw samples have the width 0.
 	Oldest map[time.Duration]int64
+	// Newest is the latest timestamp of any resolution. It has no meaning if Oldest is empty.
+	Newest int64
 	// Bytes is the size that Retention.Bytes limits.
 	Bytes int64
+	// LimitReached is the Retention.Bytes that has last dropped samples within the retention time since Open, or 0.
+	LimitReached int64
 }
 
 // Extent returns how old and how large the data is.
 func (db *DB) Extent() Extent {
-	e := Extent{Oldest: map[time.Duration]int64{}}
+	e := Extent{Oldest: map[time.Duration]int64{}, Newest: math.MinInt64, LimitReached: db.limitReached.Load()}
 	if t := db.head.OldestSample(); t != math.MaxInt64 {
 		e.Oldest[0] = t
+	}
+	if t, ok := db.head.MaxTime(); ok {
+		e.Newest = t
 	}
 
 	for _, p := range db.parts.snapshot() {
@@ -63,6 +70,7 @@ func (db *DB) Extent() Extent {
 		if t, ok := e.Oldest[width]; !ok || m.MinT < t {
 			e.Oldest[width] = m.MinT
 		}
+		e.Newest = max(e.Newest, m.MaxT)
 		e.Bytes += p.bytes()
 	}
 	return e

@@ -32,8 +32,9 @@ type Clock struct {
 		confirmed  bool
 		dispute    time.Duration
 
-		jumps    int
-		jumpedAt time.Time
+		jumps       int
+		jumpedAt    time.Time
+		jumpedAhead bool
 		// bound is zero unless a jump is on probation. It was last advanced at boundAt.
 		bound   Bound
 		boundAt time.Time
@@ -164,6 +165,28 @@ func (c *Clock) Resume(b Bound) {
 	c.mu.bound, c.mu.boundAt = b, time.Now()
 }
 
+// DoubtGap puts the time since the last known moment, in Unix milliseconds, on probation, and reports whether it is long enough
+// for that. A clock that was set ahead while no process ran looks like a long stop.
+func (c *Clock) DoubtGap(since int64) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now := c.readLocked().UnixMilli()
+	if c.mu.confirmed || !c.mu.bound.IsZero() || since >= now-maxBelievedJump.Milliseconds() {
+		return false
+	}
+
+	c.mu.bound, c.mu.boundAt = Bound{Reached: since, Claimed: now}, c.mu.last.At
+	return true
+}
+
+// JumpedAhead reports whether this process has seen a forward jump that is too large to be believed at once.
+func (c *Clock) JumpedAhead() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.readLocked()
+	return c.mu.jumpedAhead
+}
+
 // readLocked reads the wall clock, deals with a step, and returns the time.
 func (c *Clock) readLocked() time.Time {
 	previous := c.mu.last
@@ -192,6 +215,7 @@ func (c *Clock) jumpLocked(by time.Duration) {
 	}
 	c.mu.jumps++
 	c.mu.jumpedAt = c.mu.last.At
+	c.mu.jumpedAhead = c.mu.jumpedAhead || by > maxBelievedJump
 
 	// A further jump waits for the next claim. Otherwise nothing would ever expire on a machine that is suspended every night.
 	if by > maxBelievedJump && c.mu.bound.IsZero() {

@@ -25,12 +25,13 @@ const beyondRetention = 60 * 24 * time.Hour
 func TestWrongClocks(t *testing.T) {
 	testenv.NoRace(t)
 	runOperations(t, map[string]operation{
-		"one ahead":  {3, 3, withClocks(beyondRetention, (*wrongClocks).oneIsWrong)},
-		"one behind": {3, 3, withClocks(-beyondRetention, (*wrongClocks).oneIsWrong)},
-		"all":        {3, 3, withClocks(3*time.Hour, (*wrongClocks).allAreWrong)},
-		"disputed":   {3, 3, withClocks(beyondRetention, (*wrongClocks).nobodyKnows)},
-		"standalone": {1, 1, withClocks(beyondRetention, (*wrongClocks).standalone)},
-		"corrected":  {1, 1, withClocks(beyondRetention, (*wrongClocks).corrected)},
+		"one ahead":         {3, 3, withClocks(beyondRetention, (*wrongClocks).oneIsWrong)},
+		"one behind":        {3, 3, withClocks(-beyondRetention, (*wrongClocks).oneIsWrong)},
+		"all":               {3, 3, withClocks(3*time.Hour, (*wrongClocks).allAreWrong)},
+		"disputed":          {3, 3, withClocks(beyondRetention, (*wrongClocks).nobodyKnows)},
+		"standalone":        {1, 1, withClocks(beyondRetention, (*wrongClocks).standalone)},
+		"set while stopped": {1, 1, withClocks(beyondRetention, (*wrongClocks).setWhileStopped)},
+		"corrected":         {1, 1, withClocks(beyondRetention, (*wrongClocks).corrected)},
 	})
 }
 
@@ -221,6 +222,29 @@ func (m *wrongClocks) standalone() {
 	require.NotContains(m.t, m.problemsOf(n), "clock-jumped")
 	require.Contains(m.t, m.bodyOf(n, fmt.Sprint("/api/v1/query?query=sum(some)&time=", old.Unix()+1)), fmt.Sprintf(`,"%d"]`, someSeries))
 	m.requireWorks(n)
+}
+
+// The second start finds samples with the wrong date.
+func (m *wrongClocks) setWhileStopped() {
+	n := m.standaloneNode()
+	var db atomic.Pointer[storage.DB]
+	n.cfg.opened = db.Store
+	m.startReady()
+	old := m.now().Add(-5 * 24 * time.Hour)
+	m.put(n, old, 1)
+	require.NoError(m.t, db.Load().Flush(m.t.Context()))
+
+	for range 2 {
+		m.stop(n)
+		m.set(m.by, n)
+		m.startReady()
+		time.Sleep(time.Minute)
+	}
+	time.Sleep(wallclock.Trial + 10*time.Minute)
+	require.NotContains(m.t, m.problemsOf(n), "clock-jumped")
+
+	m.set(0, n)
+	require.Contains(m.t, m.bodyOf(n, fmt.Sprint("/api/v1/query?query=sum(some)&time=", old.Unix()+1)), fmt.Sprintf(`,"%d"]`, someSeries))
 }
 
 // A jump ahead looks like an outage, which lies in the future once the clock is corrected.

@@ -164,6 +164,7 @@ var describers = map[string]func(l *list, n *cluster.NodeStatus, s Condition) Pr
 	},
 	operatorShards:        describeOperatorShards,
 	retentionUnconfirmed:  describeRetentionUnconfirmed,
+	retentionSizeReached:  describeRetentionSizeReached,
 	retentionNeedsRestart: describeRetentionNeedsRestart,
 	retentionRecorded:     describeRetentionRecorded,
 	retentionShortened:    describeRetentionShortened,

@@ -238,6 +238,7 @@ var kinds = []kind{
 	{scopeRecorded, Warning, 0, 0},
 	{settingsUnrecorded, Warning, 0, 0},
 	{retentionShortened, Warning, 0, 0},
+	{retentionSizeReached, Warning, 0, 0},
 	{retentionInvalid, Warning, 0, 0},
 	{retentionRecorded, Warning, 0, 0},
 	{retentionUnconfirmed, Warning, 0, 0},

@@ -12,7 +12,8 @@ import (
 
 // The conditions of the general retention. The first line of their Text is the retention in force.
 const (
-	retentionRecorded = "retention-recorded"
+	retentionRecorded    = "retention-recorded"
+	retentionSizeReached = "retention-size-reached"
 	// The second line of these is the value that the settings ask for.
 	retentionUnconfirmed  = "retention-unconfirmed"
 	retentionNeedsRestart = "retention-needs-restart"
@@ -29,6 +30,9 @@ func retentionConditions(s general.Status) (all []cluster.HealthCondition) {
 	}
 	if s.Recorded {
 		add(retentionRecorded, "", 0)
+	}
+	if s.SizeReached {
+		add(retentionSizeReached, "", 0)
 	}
 	if p := s.Pending; p != nil {
 		days := "that are older than that"
@@ -67,6 +71,14 @@ func describeRetentionRecorded(_ *list, n *cluster.NodeStatus, s Condition) Prob
 		p.Mend = "Set --storage.retention or barograph.retention.time, and restart the node."
 	}
 	return p
+}
+
+func describeRetentionSizeReached(_ *list, n *cluster.NodeStatus, s Condition) Problem {
+	inForce, _, _ := strings.Cut(s.Text, "\n")
+	return Problem{
+		Text: fmt.Sprintf("%s keeps samples for %s, and has reached that size. It has begun to delete days that are within the retention time.", n.Name, inForce),
+		Mend: "Check the size and its unit, and raise it to keep more. If it is right, this problem ends after a day.",
+	}
 }
 
 func describeRetentionShortened(_ *list, n *cluster.NodeStatus, s Condition) Problem {

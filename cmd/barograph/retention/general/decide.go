@@ -50,6 +50,8 @@ type Status struct {
 	Unconfirmed config.RetentionConfirmation
 	// BareSize is a size that is not applied because it lacks a unit, or 0.
 	BareSize config.Bytes
+	// SizeReached is set for a day after the size limit in force has first deleted samples within the retention time.
+	SizeReached bool
 	// AfterRestart is the retention of a reloaded file, if it keeps less than InForce. Otherwise it is zero.
 	AfterRestart config.Retention
 	// Malformed describes a setting that can't be used, and SaveError why the record can't be written.

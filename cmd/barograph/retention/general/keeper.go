@@ -64,6 +64,8 @@ type Keeper struct {
 		announced []byte
 		decidedAt time.Time       // by the monotonic clock
 		probation wallclock.Bound // as it is on disk
+		isGap     bool            // see gapFile
+		reached   limitReached
 	}
 }
 
@@ -81,6 +83,7 @@ func New(opts Options) *Keeper {
 	}
 	k := &Keeper{opts: opts, dir: directory{opts.FS, opts.Dir}}
 	k.resumeProbation()
+	k.mu.reached = k.dir.loadLimitReached()
 
 	r, trust, err := k.dir.load()
 	if err != nil {
@@ -124,6 +127,7 @@ func (k *Keeper) Open(store Store) {
 	if s.fromSnapshot && s.trust == current {
 		s.trust = stale
 	}
+	k.doubtGapLocked(store.Extent())
 	k.mu.store = store
 	k.mu.decidedAt = time.Now()
 	k.updateLocked()
@@ -226,10 +230,11 @@ func (k *Keeper) updateLocked() {
 	if err != nil {
 		k.opts.Logger.Error("Could not apply the retention", "retention", in, "err", err)
 	}
-	status.ClockProbation = k.probationLeft()
-	if err := errors.Join(k.saveLocked(), k.saveProbationLocked()); err != nil {
+	if err := errors.Join(k.saveLocked(), k.saveProbationLocked(), k.noteLimitReachedLocked()); err != nil {
 		status.SaveError = err.Error()
 	}
+	status.ClockProbation = k.probationLeftLocked()
+	status.SizeReached = k.mu.reached.isNews(r.Size, s.now)
 
 	before := k.last.Swap(&outcome{status, *s, r})
 	k.log(before.Status, status)
@@ -275,6 +280,9 @@ func (k *Keeper) log(before, now Status) {
 	}
 	if now.Unconfirmed != before.Unconfirmed && now.Unconfirmed != (config.RetentionConfirmation{}) {
 		logger.Warn("A retention setting that had no effect before, or is drastically small, needs --storage.retention-confirm", "value", now.Unconfirmed.String())
+	}
+	if now.SizeReached && !before.SizeReached {
+		logger.Warn("The size limit has begun to delete samples that are within the retention time", "retention", now.InForce.String())
 	}
 	if now.BareSize != before.BareSize && now.BareSize != 0 {
 		logger.Warn("The retention size has no unit, and is not applied", "size", int64(now.BareSize))

@@ -25,6 +25,9 @@ type machine struct {
 	full     atomic.Bool
 	restored time.Time
 	applied  storage.Retention
+	// idle is the age of the newest sample, and limitReached is that of its Extent.
+	idle         time.Duration
+	limitReached int64
 }
 
 func newMachine(t *testing.T) *machine {
@@ -44,8 +47,10 @@ func (*machine) GetDiskUsage(string) (vfs.DiskUsage, error) {
 	return vfs.DiskUsage{TotalBytes: 100 * gib}, nil
 }
 
-func (*machine) Extent() storage.Extent {
-	return storage.Extent{Oldest: oldest{0: time.Now().Add(-90 * day).UnixMilli()}}
+func (m *machine) Extent() storage.Extent {
+	return storage.Extent{
+		Oldest: oldest{0: time.Now().Add(-90 * day).UnixMilli()}, Newest: time.Now().Add(-m.idle).UnixMilli(), LimitReached: m.limitReached,
+	}
 }
 
 func (m *machine) Restored() (time.Time, error) { return m.restored, nil }
@@ -140,4 +145,28 @@ func TestRecordOfVersion1(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, string(text), string(durable.EncodeChecked(recordVersion, want)))
 	require.ErrorContains(t, durable.DecodeChecked(text, recordVersion+1, &got), "has version 1")
+}
+
+func TestEachSizeLimitIsReportedOnce(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		m := newMachine(t)
+		reports := func(size string) bool {
+			k := New(Options{FS: m, Dir: "data", Logger: slog.New(slog.DiscardHandler)})
+			k.Configure(settingsOf(t, "--storage.retention-size="+size, ""))
+			k.Open(m)
+			return k.Status().SizeReached
+		}
+		require.False(t, reports("2GiB"))
+
+		m.limitReached = 2 * gib
+		require.True(t, reports("2GiB"))
+		time.Sleep(23 * time.Hour)
+		require.True(t, reports("2GiB"))
+		time.Sleep(time.Hour)
+		require.False(t, reports("2GiB"), "the limit goes on deleting")
+		require.False(t, reports("3GiB"))
+
+		m.limitReached = 3 * gib
+		require.True(t, reports("3GiB"))
+	})
 }
