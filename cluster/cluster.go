@@ -22,6 +22,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/cluster/vote"
+	"github.com/barograph-db/barograph/storage/backoff"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -211,8 +212,13 @@ func (c *Cluster) Leader() (placement.NodeID, bool) {
 	return s.ID, ok
 }
 
-// isolatedAtStart is how long a node may be without a leader after its start. It may have been away for any time.
-const isolatedAtStart = 30 * time.Second
+const (
+	// isolationTimeout is how long a node trusts its placement without a leader. After a start it does not, since it may have been
+	// away for any time.
+	isolationTimeout = 20 * time.Second
+	// removalSilence is how long a node must have been unreachable before it is removed. If it is only cut off, it is isolated by then.
+	removalSilence = isolationTimeout + 10*time.Second
+)
 
 // Isolated reports whether this node has had no leader, and reached no quorum of the voters, for so long that the
 // others may have continued without it, with placements and samples that it does not know. Or the others are all dead.
@@ -347,7 +353,6 @@ func (c *Cluster) awaitPlace(ctx context.Context) error {
 // transfers the Raft leadership and closes the connections, in this order.
 func (c *Cluster) Run(ctx context.Context) error {
 	c.started = time.Now()
-	c.isolated.Store(new(c.started.Add(isolatedAtStart)))
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	calls := c.start(ctx, cancel, c.rpc.Run)
@@ -453,10 +458,14 @@ func (c *Cluster) Undrain(ctx context.Context, node string) error {
 }
 
 // Remove removes a node that will not come back. With force it does so even if the node has the only replica of some
-// shards. It returns a warning if samples may be lost with the node.
+// shards. It returns a warning if samples may be lost with the node. It waits for up to removalSilence.
 func (c *Cluster) Remove(ctx context.Context, node string, force bool) (warnings []string, err error) {
-	var shards int
-	err = c.change(ctx, func(p *placement.Placement) (*placement.Placement, error) {
+	var (
+		shards int
+		wait   time.Duration
+	)
+	remove := func(p *placement.Placement) (*placement.Placement, error) {
+		wait = 0
 		n, err := findNode(p, node)
 		if err != nil {
 			return nil, err
@@ -465,14 +474,36 @@ func (c *Cluster) Remove(ctx context.Context, node string, force bool) (warnings
 			return nil, ErrAlive
 		}
 		shards = p.RelyOn(n.ID)
-		return p.Remove(n.ID, force)
-	})
+		next, err := p.Remove(n.ID, force)
+		if wait = time.Until(c.removableAt(n.ID)); err == nil && wait > 0 {
+			return p, nil
+		}
+		return next, err
+	}
+
+	for err = c.change(ctx, remove); err == nil && wait > 0; err = c.change(ctx, remove) {
+		if !backoff.Sleep(ctx, wait) {
+			return nil, fmt.Errorf("wait until %s has been unreachable for %s: %w", node, removalSilence, context.Cause(ctx))
+		}
+	}
 	if err == nil && shards > 0 {
 		c.opts.Logger.Warn("Removed a node that may have had the last copy of some samples", "node", node, "shards", shards)
 		warnings = append(warnings, fmt.Sprintf("%s may have had the last copy of some samples in %d shards. "+
 			"If its data directory still exists, keep it and restore them with barograph import", node, shards))
 	}
 	return warnings, err
+}
+
+// removableAt returns from when a node that is not alive can no longer answer queries as if it were a member.
+func (c *Cluster) removableAt(id placement.NodeID) time.Time {
+	m, known := c.member(id)
+	switch {
+	case !known:
+		return c.started.Add(removalSilence)
+	case m.State == gossip.Left:
+		return m.Since
+	}
+	return m.Since.Add(removalSilence)
 }
 
 // Filled records in the placement that this node's replicas of shards are complete, whose moves started in the epoch

@@ -34,6 +34,8 @@ type member struct {
 	replacesByName bool
 	// lacks is set if the node has a gap that hints or repair can close.
 	lacks bool
+	// mayServe is set for a dead node that may only be cut off, and not be isolated yet.
+	mayServe bool
 }
 
 // mayBeOf reports whether the node belongs to the cluster, or may be added to it.
@@ -46,7 +48,7 @@ func (m *member) mayBeOf(clusterID placement.NodeID) bool {
 func replaced(gone *member, clusterID placement.NodeID, members []member) bool {
 	return !gone.alive && slices.ContainsFunc(members, func(m member) bool {
 		sameAddress := gone.addr != "" && m.addr == gone.addr
-		return m.alive && m.mayBeOf(clusterID) && m.Name == gone.Name && (sameAddress || m.replacesByName)
+		return m.alive && m.mayBeOf(clusterID) && m.Name == gone.Name && (sameAddress || m.replacesByName && !gone.mayServe)
 	})
 }
 

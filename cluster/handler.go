@@ -50,10 +50,10 @@ func (c *Cluster) Routes(admin bool) []Route { return routes(c, admin) }
 // Change returns the handler of a request that changes something. It is rejected if it comes from a page of another site,
 // or if admin is not set. The function finds the parameters in the request's Form.
 func Change(admin bool, do func(context.Context, *http.Request) error) http.Handler {
-	return changeWithWarnings(admin, func(ctx context.Context, r *http.Request) ([]string, error) { return nil, do(ctx, r) })
+	return changeWithWarnings(admin, changeTimeout, func(ctx context.Context, r *http.Request) ([]string, error) { return nil, do(ctx, r) })
 }
 
-func changeWithWarnings(admin bool, do func(context.Context, *http.Request) (warnings []string, err error)) http.Handler {
+func changeWithWarnings(admin bool, timeout time.Duration, do func(context.Context, *http.Request) (warnings []string, err error)) http.Handler {
 	if !admin {
 		return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { respondError(w, errNoAdmin) })
 	}
@@ -63,7 +63,7 @@ func changeWithWarnings(admin bool, do func(context.Context, *http.Request) (war
 			return
 		}
 
-		ctx, cancel := context.WithTimeout(r.Context(), changeTimeout)
+		ctx, cancel := context.WithTimeout(r.Context(), timeout)
 		defer cancel()
 		warnings, err := do(ctx, r)
 		if err != nil {
@@ -95,7 +95,7 @@ func Refusal(err error) error { return refusal{err} }
 
 // RecoverRoute returns the route of a recovery. The warnings of its response say what will be lost.
 func RecoverRoute(admin bool, do func(context.Context, RecoverOptions) (losses []string, err error)) Route {
-	return Route{"POST /api/v1/cluster/recover", changeWithWarnings(admin, func(ctx context.Context, r *http.Request) ([]string, error) {
+	return Route{"POST /api/v1/cluster/recover", changeWithWarnings(admin, changeTimeout, func(ctx context.Context, r *http.Request) ([]string, error) {
 		return do(ctx, RecoverOptions{Reset: r.Form.Get("reset_state"), Confirmed: r.Form.Get("confirm") == "true"})
 	})}
 }
@@ -112,7 +112,7 @@ func routes(m manager, admin bool) []Route {
 		{"POST /api/v1/cluster/undrain", change(func(ctx context.Context, r *http.Request) error {
 			return m.Undrain(ctx, r.Form.Get("node"))
 		})},
-		{"POST /api/v1/cluster/remove", changeWithWarnings(admin, func(ctx context.Context, r *http.Request) ([]string, error) {
+		{"POST /api/v1/cluster/remove", changeWithWarnings(admin, removalSilence+changeTimeout, func(ctx context.Context, r *http.Request) ([]string, error) {
 			return m.Remove(ctx, r.Form.Get("node"), r.Form.Get("force") == "true")
 		})},
 		RecoverRoute(admin, m.Recover),

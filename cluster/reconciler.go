@@ -134,7 +134,7 @@ func (c *Cluster) act(list []gossip.Member) observation {
 	tally := c.settings.Tally()
 	c.followHold(tally)
 	if _, led := c.Leader(); led {
-		c.isolated.Store(new(time.Now().Add(c.Hold())))
+		c.isolated.Store(new(time.Now().Add(min(c.Hold(), isolationTimeout))))
 	}
 	now := c.register.get()
 	members := c.seen(list, now.placement)
@@ -256,6 +256,7 @@ func (c *Cluster) seen(list []gossip.Member, p *placement.Placement) []member {
 		members[i] = member{
 			ID: m.ID, Name: m.Name, Zone: m.Zone, Weight: m.Weight,
 			addr: m.RPCAddr, region: m.Region, alive: m.State == gossip.Alive, since: m.Since,
+			mayServe: m.State == gossip.Dead && time.Since(m.Since) < removalSilence,
 			protocol: m.Protocol, handedOff: handedOff[m.ID], replacesByName: replaces[m.ID] != 0,
 		}
 		if v := supportedVersions(&m); c.required().Common(v) == 0 {
@@ -270,7 +271,7 @@ func (c *Cluster) seen(list []gossip.Member, p *placement.Placement) []member {
 	servers := c.group.Servers()
 	for _, n := range p.Nodes {
 		if !slices.ContainsFunc(list, func(m gossip.Member) bool { return m.ID == n.ID }) {
-			unheard := member{Node: n, since: c.started}
+			unheard := member{Node: n, since: c.started, mayServe: time.Since(c.started) < removalSilence}
 			if i := slices.IndexFunc(servers, func(s consensus.Server) bool { return s.ID == n.ID }); i >= 0 {
 				unheard.addr = servers[i].Addr
 			}

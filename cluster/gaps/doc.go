@@ -27,8 +27,9 @@
 // shards are unconfirmed, until that writer confirms or is lost. Most such replicas lack nothing, so this is a weaker kind of gap
 // (Tracker.Unconfirmed): it steers reads and can cause a warning, but fails no query, and nothing waits for it.
 //
-// A replica that keeps running while it is cut off hears of no hints, and still assumes one hour. Otherwise every crash would
-// make all queries of history merge the surviving replicas.
+// A replica that keeps running while it is cut off hears of no hints. So the same applies once a quorum of a shard's replicas has
+// been silent for some seconds, and to a silent writer whose older hints are known from gossip. Any other silent writer costs only
+// the hour, or every crash would make all queries of history merge the surviving replicas.
 //
 // # Why the writers are enough
 //

@@ -24,6 +24,48 @@ func (s *state) awaitsUnknownHints() bool {
 	return false
 }
 
+// suspectCutOff assumes hints of any age from the silent replicas of a shard if these are a quorum. They may have acknowledged a
+// backfill of which neither this node nor any that it reaches has heard.
+func (s *state) suspectCutOff(o observation) {
+	for id, shared := range o.writers {
+		if s.unknownHints[id] || !s.isLongSilent(o, id) {
+			continue
+		}
+		if slices.ContainsFunc(shared, func(shard series.Shard) bool { return s.missesQuorum(o, shard) }) {
+			s.hinting[id], s.unknownHints[id] = true, true
+		}
+	}
+}
+
+// isLongSilent reports whether a writer has neither been heard nor been vouched for during cutOffAfter.
+func (s *state) isLongSilent(o observation, id placement.NodeID) bool {
+	p, known := s.peers[id]
+	since := o.now.Add(-cutOffAfter)
+	return known && !p.lost && p.confirmed <= o.timestamp(since) && !s.confirmed[id].After(since) && !s.heardAt[id].After(since)
+}
+
+// missesQuorum reports whether a quorum of a shard's complete replicas has long been silent.
+func (s *state) missesQuorum(o observation, shard series.Shard) bool {
+	complete, _ := o.placement.Replicas(shard)
+	silent := 0
+	for _, r := range complete {
+		if s.isLongSilent(o, r.Node) {
+			silent++
+		}
+	}
+	return silent >= o.placement.Quorum(shard)
+}
+
+// NoteHints takes in a gap that a writer has published for this node. If only the link between the two is broken, this node learns
+// in no other way that it lacks a backfill, and the writer's entry goes away with the writer.
+func (t *Tracker) NoteHints(writer placement.NodeID, gap placement.Gap) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if p, known := t.mu.peers[writer]; known && !p.lost && !t.mu.confirms(writer) && gap.Mint < p.gap() {
+		t.mu.hinting[writer] = true
+	}
+}
+
 // updateHistory reports whether the history has changed. The peers must be up to date.
 func (s *state) updateHistory(o observation) (changed bool) {
 	var next history

@@ -15,6 +15,9 @@ const (
 	// silentAfter is how old the last heartbeat of a node may be. A write must not wait less for a replica, or it could be
 	// acknowledged before the replica notices.
 	silentAfter = time.Second
+	// cutOffAfter is how long writers must be silent before this node assumes that they go on without it. An overloaded cluster
+	// misses single heartbeats, and must not merge all history for that.
+	cutOffAfter = 5 * time.Second
 	// lateness is how late samples may be that this node has not heard of.
 	lateness = time.Hour
 	// maxLost is the maximum number of lost spans; beyond it the two nearest ones are joined.
@@ -26,7 +29,9 @@ type state struct {
 	saved
 	// confirmed is the time of each node's last confirmation to this process.
 	confirmed map[placement.NodeID]time.Time
-	// hinting has the nodes that probably have hints for this one: they say so, or have not confirmed since it was down.
+	// heardAt is the time of each node's last heartbeat that was no new confirmation.
+	heardAt map[placement.NodeID]time.Time
+	// hinting has the nodes that probably have hints for this one: they say so, or have not confirmed since it was down or cut off.
 	hinting map[placement.NodeID]bool
 	// unknownHints has those of them whose hints may be of any age, because they or this node have been away since.
 	unknownHints map[placement.NodeID]bool
@@ -87,7 +92,8 @@ func newState(s saved) state {
 	}
 	return state{
 		saved: s, hinting: hinting, unknownHints: maps.Clone(hinting), since: math.MaxInt64,
-		confirmed: map[placement.NodeID]time.Time{}, stopped: map[placement.NodeID][]placement.NodeID{},
+		confirmed: map[placement.NodeID]time.Time{}, heardAt: map[placement.NodeID]time.Time{},
+		stopped: map[placement.NodeID][]placement.NodeID{},
 	}
 }
 
@@ -107,6 +113,7 @@ func (s *state) update(o observation) (changed bool) {
 	wasAway := s.awaitsUnknownHints()
 	s.hear(o)
 	s.vouch(o)
+	s.suspectCutOff(o)
 	if s.missedRemoval(o, current) {
 		s.peers[unknownNode], s.unsaved = peer{confirmed: current}, true
 	}
@@ -218,12 +225,15 @@ func (s *state) hear(o observation) {
 		case o.now.Sub(h.At) >= silentAfter:
 		case h.At.Before(s.resumed.Add(UpdateInterval)): // It may have been received long before it was read.
 		case h.Behind:
+			s.heardAt[h.Node] = h.At
 			delete(s.confirmed, h.Node)
 			s.hinting[h.Node] = true
 		case h.Epoch >= o.placement.Fence && h.Epoch <= o.placement.Epoch && h.At.After(s.confirmed[h.Node]):
 			s.confirmed[h.Node], s.stopped[h.Node] = h.At, h.Stopped
 			delete(s.hinting, h.Node)
 			delete(s.unknownHints, h.Node)
+		default:
+			s.heardAt[h.Node] = h.At
 		}
 	}
 }
@@ -252,6 +262,7 @@ func (s *state) remove(o observation) (removed bool, left int64) {
 		}
 		delete(s.peers, id)
 		delete(s.confirmed, id)
+		delete(s.heardAt, id)
 		delete(s.stopped, id)
 		delete(s.hinting, id)
 		delete(s.unknownHints, id)

@@ -53,7 +53,7 @@ func (r *region) forget(n *regionNode) {
 		s, err := r.status(r.nodes[0])
 		return err == nil && slices.ContainsFunc(s.Nodes, func(o cluster.NodeStatus) bool { return o.Name == n.name && o.Health != "alive" })
 	})
-	eventually(r.t, 30*time.Second, "the node is removed", func() bool { // If the node was the leader, there must be a new one first.
+	eventually(r.t, time.Minute, "the node is removed", func() bool { // If the node was the leader, there must be a new one first.
 		_, err := r.try(r.nodes[0], "remove", n.name)
 		return err == nil
 	})

@@ -395,6 +395,11 @@ func (r *member) update(ctx context.Context) {
 	r.meet(ctx, p)
 	r.router.SetPlacement(p)
 	r.promise()
+	for _, g := range r.cluster.Gaps() {
+		if g.Node == r.cluster.Self() {
+			r.lacking.NoteHints(g.By, g.Gap)
+		}
+	}
 	r.lacking.Update()
 	if p.Forwarding {
 		r.reportPeers()

@@ -35,7 +35,7 @@ func (w *world) killOnlyReplica() func() {
 }
 
 func (w *world) killMostVoters() func() {
-	// A node is isolated once the others may have replaced it.
+	// A hold time that is this short makes the node isolated sooner.
 	second, last := w.startReplicated("--cluster.hold-time=15s")
 
 	// Loading a rule needs a leader.
