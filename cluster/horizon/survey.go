@@ -200,8 +200,8 @@ func (s *survey) knowsOfSamplesBefore(t int64) bool {
 	return false
 }
 
-// keptOnlyBy returns the shards in which a node has more than some time that the other replicas have dropped, and the end of that.
-func (s *survey) keptOnlyBy(id placement.NodeID, moreThan time.Duration) (only cut) {
+// keptOnlyBy returns the shards in which a node has times that the other replicas have dropped, and the end of those.
+func (s *survey) keptOnlyBy(id placement.NodeID) (only cut) {
 	own := s.announced[id]
 	if own == nil { // It may have anything within the retention.
 		own = &announcement{record{Before: none}, s.retained}
@@ -221,7 +221,7 @@ func (s *survey) keptOnlyBy(id placement.NodeID, moreThan time.Duration) (only c
 			}
 		}
 		from := max(own.Oldest, own.horizon(shard), s.retained)
-		if holds && len(complete) > 1 && others > from && others-moreThan.Milliseconds() > from {
+		if holds && len(complete) > 1 && others > from {
 			only = cut{Shards: only.Shards.union(bitmapOf(shard)), Before: max(only.Before, others)}
 		}
 	}

@@ -126,7 +126,7 @@ func FuzzAnnouncement(f *testing.F) {
 }
 
 func TestRemovingTheLastCopyUnderASizeLimit(t *testing.T) {
-	for oldestDay, isLoss := range map[int64]bool{20: false, 19: false, 18: true} {
+	for oldestDay, isLoss := range map[int64]bool{20: false, 19: true, 18: true} {
 		s := newSurvey(t, &announcement{record{Before: days(oldestDay)}, days(oldestDay)}, false)
 		tracker := &Tracker{opts: Options{SizeLimited: true}}
 		tracker.mu.last = s

@@ -281,14 +281,9 @@ func (t *Tracker) Removed(id placement.NodeID, from *placement.Placement, epoch 
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	// Under a size limit, replicas routinely differ by a day, which the node would soon have dropped too.
-	var routine time.Duration
-	if t.opts.SizeLimited {
-		routine = day
-	}
 	var lost cut
 	if t.mu.last != nil {
-		lost = t.mu.last.keptOnlyBy(id, routine)
+		lost = t.mu.last.keptOnlyBy(id)
 	}
 	if shards := from.ShardsRelyingOn(id); len(shards) > 0 {
 		lost = cut{Shards: lost.Shards.union(bitmapOf(shards...)), Before: t.opts.Clock.Now().UnixMilli()}
