@@ -176,6 +176,7 @@ func (d *dataDirs) restoreOwnSnapshot(n *simNode) {
 
 	d.restore(n, snapshot)
 	require.NoError(d.t, n.mem.RemoveAll(d.pathOf(standaloneDir)))
+	require.NoError(d.t, n.mem.Remove(d.pathOf(hadRulesFile)))
 	for _, name := range []string{"catalog", "coverage", "snapshot.json"} {
 		require.NoError(d.t, n.mem.Rename(d.pathOf(path.Join("snapshots", snapshot, name)), d.pathOf(name)))
 	}
@@ -240,6 +241,27 @@ func (d *dataDirs) clockThatHasJumped() {
 	n.clockOffset.Store(int64(2 * oneDay))
 	d.awaitBody(n, "/api/v1/status/problems", "clock-jumped")
 	d.stop(n)
+}
+
+// clockAfterALongStop has doubted the time for which it was stopped.
+func (d *dataDirs) clockAfterALongStop() {
+	n := d.standaloneNode()
+	d.startReady()
+	d.writeBatches()
+	d.stop(n)
+	time.Sleep(2 * time.Hour)
+	d.startReady()
+	d.stop(n)
+}
+
+// replicaAtItsSizeLimit has just deleted its first day because of that.
+func (d *dataDirs) replicaAtItsSizeLimit() {
+	d.startReady()
+	old := d.fillTwoDays()
+	d.written = []time.Time{old, old.Add(3 * oneDay)}
+	d.dropOldDay(d.victim, func() {})
+	d.awaitBody(d.victim, "/api/v1/status/problems", "retention-size-reached")
+	d.stopEach()
 }
 
 // writerWithHints has taken writes that the last node has missed.

@@ -75,7 +75,8 @@ var dataDirStates = map[string]dataDirState{
 		},
 		fileCase{pattern: "ha-elections", onHost: true, missing: damageOutcome{lacks: "election"}}.
 			whenCorrupt(damageOutcome{lacks: "election", log: "HA pair elections is corrupt"}),
-		fileCase{pattern: "rules/", within: "*.log", missing: damageOutcome{lacks: "rule group"}}.whenCorrupt(refuses("/rules")),
+		fileCase{pattern: "rules/", within: "*.log", missing: refuses("/had-rules")}.whenCorrupt(refuses("/rules")),
+		{pattern: "had-rules"},
 		fileCase{pattern: "rules/store/", within: "*.log"}.always(refuses("/rules")),
 		{pattern: "rules/witness", change: flipAt(witnessCount), missing: refuses("/rules/witness"), garbage: refuses("/rules/witness")},
 		{pattern: "alertmanager-config", onHost: true},
@@ -101,10 +102,10 @@ var dataDirStates = map[string]dataDirState{
 	}},
 	"snapshot": {nodes: 1, factor: 1, build: (*dataDirs).restoredSnapshot, files: []fileCase{
 		{pattern: "store/snapshot", missing: lossIsReported},
-		fileCase{pattern: "catalog", missing: damageOutcome{lacks: "rule group"}}.
+		fileCase{pattern: "catalog", missing: damageOutcome{answers: warnedAnswer, problem: "samples-lost", lacks: "rule group"}}.
 			whenCorrupt(damageOutcome{lacks: "rule group", log: "Could not read the catalog"}),
 		fileCase{pattern: "snapshot.json", change: changeDigitAfter(`"version":`)}.whenCorrupt(logsLine("Could not read the description")),
-		fileCase{pattern: "coverage", change: changeDigitAfter(`"version":`)}.whenCorrupt(lossIsReported),
+		fileCase{pattern: "coverage", change: changeDigitAfter(`"version":`)}.always(lossIsReported),
 	}},
 	"snapshot after a loss": {nodes: 1, factor: 1, build: (*dataDirs).restoredSnapshotWithLoss, intact: lossIsReported},
 	"remote write": {nodes: 1, factor: 1, build: (*dataDirs).remoteWriteBacklog, files: []fileCase{
@@ -117,7 +118,13 @@ var dataDirStates = map[string]dataDirState{
 	"clock": {nodes: 1, factor: 1, build: (*dataDirs).clockThatHasJumped, intact: damageOutcome{problem: "clock-jumped"}, files: []fileCase{
 		fileCase{pattern: "clock-jump", change: changeDigitAfter(`"reached":`)}.whenCorrupt(damageOutcome{problem: "clock-jumped"}),
 	}},
+	"long stop": {nodes: 1, factor: 1, build: (*dataDirs).clockAfterALongStop, files: []fileCase{
+		{pattern: "build/marker-clock-gap", missing: damageOutcome{problem: "clock-jumped"}},
+	}},
 
+	"size limit": {nodes: 3, factor: 3, build: (*dataDirs).replicaAtItsSizeLimit, intact: damageOutcome{problem: "retention-size-reached"}, files: []fileCase{
+		{pattern: "build/marker-size-reached", change: changeDigitAfter(`"at":`)},
+	}},
 	"hints": {nodes: 3, factor: 3, build: (*dataDirs).writerWithHints, files: []fileCase{
 		{pattern: "outbox/", within: "*.sst", change: flipAt(firstTableBlock)},
 		{pattern: "outbox/*.log"},

@@ -54,6 +54,11 @@ func (m *simulation) limitToOneByte(n *simNode) {
 func (m *simulation) dropOldDay(n *simNode, check func()) {
 	m.stop(n)
 	m.limitToOneByte(n)
+	m.startUntilDayIsDropped(n, check)
+}
+
+// startUntilDayIsDropped is dropOldDay for a stopped node that has its limit.
+func (m *simulation) startUntilDayIsDropped(n *simNode, check func()) {
 	m.startServing(n)
 	require.True(m.t, m.eventually(time.Minute, func() bool {
 		check()

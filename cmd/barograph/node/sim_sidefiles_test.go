@@ -211,14 +211,20 @@ func (m *simulation) writeEverySideFile() {
 	hook := m.newWebhook()
 	defer hook.close()
 	hook.configure(m.nodes...)
+	settings := "follow: {urls: ['http://other:11013'], start_as: primary}, " + monthAccess()
 	for _, n := range m.nodes {
-		m.configure(n, "retention: {time: 1y}, follow: {urls: ['http://other:11013'], start_as: primary}, "+monthAccess())
+		m.configure(n, "retention: {time: 1y}, "+settings)
 	}
 	m.restartAs(protocol.Current, 7*time.Hour) // Repair is due again.
 	m.clusterCommand(m.nodes[0], "drain?node="+drained.name, http.StatusOK)
 	time.Sleep(overNotice)
 	m.startReady()
-	m.dropOldDay(m.nodes[1], func() {})
+
+	limited := m.nodes[1]
+	m.stop(limited)
+	m.limitToOneByte(limited)
+	m.configure(limited, "retention: {time: 1y, size: 1B}, "+settings) // Without its users, it would refuse all requests.
+	m.startUntilDayIsDropped(limited, func() {})
 	m.writeSideFilesOfFaults()
 
 	// This file is on the real disk.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/completeness"
 	"github.com/barograph-db/barograph/cluster/protocol"
+	"github.com/barograph-db/barograph/cmd/barograph/internal/datadir"
 	"github.com/barograph-db/barograph/cmd/barograph/internal/losses"
 	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/storage"
@@ -61,13 +62,22 @@ func (s *stack) describeSnapshot() *catalog.Snapshot {
 	return about
 }
 
-// inheritSnapshotLoss has a standalone node report the loss of the snapshot on which it starts for the first time.
+// inheritSnapshotLoss has a standalone node report the loss of the snapshot on which it starts for the first time. A new cluster
+// would forget that loss, so it refuses such a snapshot.
 func (s *stack) inheritSnapshotLoss() error {
-	if !s.snapshotLacksSamples() {
+	inCluster := s.cfg.Cluster.Name != ""
+	if inCluster && datadir.HasIdentity(s.cfg.disk, s.cfg.Storage.Path) { // It is rolled back, and repair takes care of that.
 		return nil
 	}
-	if err := s.db.InheritLoss(); err != nil {
-		return fmt.Errorf("record that the snapshot lacks samples: %w", err)
+
+	if s.snapshotLacksSamples() {
+		if err := s.db.InheritLoss(); err != nil {
+			return fmt.Errorf("record that the snapshot lacks samples: %w", err)
+		}
+	}
+	if inCluster && s.db.Loss() == storage.SnapshotIncomplete {
+		return fmt.Errorf("--storage.path=%s: a cluster can't start on a snapshot that lacks samples or files. Start the node on an empty directory, "+
+			"and add the snapshot with barograph import, which says what is missing", s.cfg.Storage.Path)
 	}
 	return nil
 }
@@ -81,8 +91,34 @@ func (s *stack) snapshotLacksSamples() bool {
 	if s.db.Loss() != storage.SnapshotRestored {
 		return false
 	}
+	if name := s.missingSnapshotFile(); name != "" {
+		s.logger.Error("The snapshot in the data directory lacks a file; copy the whole snapshot again", "file", name)
+		return true
+	}
+
 	lacks, err := catalog.ReadSnapshotCoverage(fs, dir)
 	return err != nil || lacks != nil && lacks.HasLoss() // A corrupt file may hide a loss.
+}
+
+// missingSnapshotFile returns the name of a file that the snapshot in the data directory has had, but lacks, or "".
+func (s *stack) missingSnapshotFile() string {
+	fs, dir := s.cfg.disk, s.cfg.Storage.Path
+	exists := func(name string) bool {
+		_, err := fs.Stat(fs.PathJoin(dir, name))
+		return err == nil
+	}
+
+	// Only snapshots with a version are sure to have these files, and a node that has replaced just its store gets none of them.
+	isWhole := exists(catalog.SnapshotFile) || !datadir.HasIdentity(fs, dir)
+	if !isWhole || s.cachedVersion.OfFiles().Version == 0 {
+		return ""
+	}
+	for _, name := range []string{catalog.FileName, catalog.CoverageFile} {
+		if !exists(name) {
+			return name
+		}
+	}
+	return ""
 }
 
 // restoreSnapshot finishes the start on a snapshot directory, if that is what the data directory is.

@@ -1,10 +1,12 @@
 package node
 
 import (
+	"context"
 	"net/http"
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
@@ -12,6 +14,9 @@ import (
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/ingest/catalog"
+	"github.com/barograph-db/barograph/storage/coverage"
+	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // configOnASnapshot returns the configuration of a node whose data directory is the snapshot of a node with some protocol version.
@@ -82,4 +87,55 @@ func TestJoiningDeletesNoFilesOfTheUser(t *testing.T) {
 	_, err := (&Node{cfg: cfg}).formerStates(placement.NodeID{})
 	require.ErrorContains(t, err, `"alerts.yml" in there is not Barograph's`)
 	require.FileExists(t, file)
+}
+
+func TestIncompleteSnapshotIsNoticed(t *testing.T) {
+	testenv.Long(t)
+	lost := coverage.Lacking(coverage.Missing{Cause: coverage.Lost, Span: series.Always()})
+	for name, damage := range map[string]func(dir string) error{
+		"a loss":      func(dir string) error { return catalog.SnapshotCoverage{Cluster: lost}.Save(vfs.Default, dir) },
+		"no coverage": func(dir string) error { return os.Remove(filepath.Join(dir, catalog.CoverageFile)) },
+		"no catalog":  func(dir string) error { return os.Remove(filepath.Join(dir, catalog.FileName)) },
+		"no store":    func(dir string) error { return os.RemoveAll(filepath.Join(dir, "store")) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			standalone := configOnASnapshot(t, protocol.Current)
+			require.NoError(t, damage(standalone.Storage.Path))
+			_, body := start(t, standalone).do(http.MethodGet, "/api/v1/query?query=up[1h]", "")
+			require.Contains(t, body, `"cause":"lost"`)
+
+			member := configOnASnapshot(t, protocol.Current)
+			require.NoError(t, damage(member.Storage.Path))
+			member.Cluster = clusterOfOne("one")
+			for range 2 {
+				require.ErrorContains(t, failedStart(t, member), "add the snapshot with barograph import")
+			}
+		})
+	}
+}
+
+func TestStartWithoutRulesNeedsConfirmation(t *testing.T) {
+	testenv.Long(t)
+	cfg := testConfig(t, "barograph: {"+quiet+"}")
+	require.NoError(t, start(t, cfg).stop())
+	require.NoError(t, os.RemoveAll(filepath.Join(cfg.Storage.Path, standaloneDir)))
+
+	joining := cfg
+	joining.Cluster = clusterOfOne("one")
+	marker := filepath.Join(cfg.Storage.Path, hadRulesFile)
+	require.ErrorContains(t, failedStart(t, cfg), "delete "+marker)
+	require.ErrorContains(t, failedStart(t, joining), "delete "+marker)
+
+	require.NoError(t, os.Remove(marker))
+	require.NoError(t, start(t, cfg).stop())
+	require.FileExists(t, marker)
+}
+
+// failedStart runs a node that is expected not to start, and returns its error.
+func failedStart(t *testing.T, cfg Config) error {
+	n, err := New(cfg)
+	require.NoError(t, err)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	return n.Run(ctx)
 }

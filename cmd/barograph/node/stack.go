@@ -179,10 +179,10 @@ func (s *stack) openStorage(c *scope) (err error) {
 	}
 
 	s.lastLoss = losses.OpenLatest(s.cfg.disk, s.cfg.Storage.Path, s.logger)
+	if err := s.inheritSnapshotLoss(); err != nil {
+		return err
+	}
 	if s.cfg.Cluster.Name == "" {
-		if err := s.inheritSnapshotLoss(); err != nil {
-			return err
-		}
 		s.lastLoss.ObserveStandalone(previousVerdict, s.clock.Now())
 		s.monitor.WatchLostParts(s.db.LostParts)
 		if len(s.db.LostParts()) > 0 {
@@ -232,6 +232,10 @@ func (n *Node) storageOptions() storage.Options {
 
 // openPeers restores the replicated states. It starts nothing.
 func (s *stack) openPeers(c *scope) error {
+	if err := s.checkStandaloneStates(); err != nil {
+		return err
+	}
+
 	id, created, err := cluster.Identity(s.cfg.disk, s.cfg.Storage.Path, s.origin())
 	if err != nil {
 		return err
@@ -252,6 +256,7 @@ func (s *stack) openPeers(c *scope) error {
 			return err
 		}
 		c.onStop(s.standalone.Close)
+		s.recordStandaloneStates()
 		if err := s.openStandaloneRecovery(); err != nil {
 			return err
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/barograph-db/barograph/cluster/consensus"
+	"github.com/barograph-db/barograph/cluster/durable"
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cmd/barograph/retention"
@@ -63,6 +64,43 @@ func (n *Node) ranStandalone() bool {
 	return err == nil
 }
 
+// hadRulesFile exists while the data directory must have standaloneDir, whose loss nothing else would show.
+const hadRulesFile = "had-rules"
+
+func (n *Node) hadRulesPath() string { return n.cfg.disk.PathJoin(n.cfg.Storage.Path, hadRulesFile) }
+
+// checkStandaloneStates returns an error if the states of a standalone node have been deleted.
+func (n *Node) checkStandaloneStates() error {
+	fs := n.cfg.disk
+	exists := func(path ...string) bool {
+		_, err := fs.Stat(fs.PathJoin(path...))
+		return !errors.Is(err, os.ErrNotExist)
+	}
+
+	// If only one of these is missing, opening them fails.
+	hasStates := exists(n.standalonePath(), "store") || exists(n.standalonePath(), "witness")
+	if hasStates || !exists(n.hadRulesPath()) {
+		return nil
+	}
+
+	// Release 0.8.0 leaves the file behind when the node joins a cluster.
+	if n.cfg.Cluster.Name != "" && exists(n.cfg.Storage.Path, "raft") {
+		return fs.Remove(n.hadRulesPath())
+	}
+	return fmt.Errorf("%s is missing or empty: it had the rule groups of the API, alerts, silences, and the progress of remote write and backups. "+
+		"Put it back, or delete %s to start without them", n.standalonePath(), n.hadRulesPath())
+}
+
+// recordStandaloneStates creates hadRulesFile.
+func (n *Node) recordStandaloneStates() {
+	if _, err := n.cfg.disk.Stat(n.hadRulesPath()); err == nil {
+		return
+	}
+	if err := durable.Replace(n.cfg.disk, n.hadRulesPath(), nil); err != nil { // The disk may be full.
+		n.logger.Warn("Could not record that this node has rules and alerts; the next start tries again", "err", err)
+	}
+}
+
 // openStandalone restores the states of a standalone node.
 func (n *Node) openStandalone(id placement.NodeID, s states, version uint8, reg prometheus.Registerer) (*peers.Standalone, error) {
 	standalone, err := peers.OpenStandalone(peers.StandaloneOptions{
@@ -70,8 +108,8 @@ func (n *Node) openStandalone(id placement.NodeID, s states, version uint8, reg 
 		Version: version, Logger: n.logger, Registerer: reg,
 	})
 	if err != nil {
-		return nil, fmt.Errorf("the node's rules and alerts in %s (without that folder, rule files begin anew and rules of the API are gone): %w",
-			n.standalonePath(), err)
+		return nil, fmt.Errorf("the node's rules and alerts in %s (without that folder and the file %s, rule files begin anew and rules of the API are gone): %w",
+			n.standalonePath(), hadRulesFile, err)
 	}
 	return standalone, nil
 }
@@ -105,6 +143,9 @@ func (n *Node) formerStates(id placement.NodeID) (*states, error) {
 func (n *Node) removeStandalone() error {
 	fs, gone := n.cfg.disk, n.standalonePath()+".gone"
 	if err := fs.RemoveAll(gone); err != nil {
+		return err
+	}
+	if err := fs.Remove(n.hadRulesPath()); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
 	if err := fs.Rename(n.standalonePath(), gone); err != nil {

@@ -70,3 +70,9 @@ func checkOutbox(fs vfs.FS, path string) error {
 	return fmt.Errorf("this is not a data directory: a node may delete %s, but %q in there is not Barograph's. "+
 		"Use an empty directory, or move that away", path, slices.Min(names))
 }
+
+// HasIdentity reports whether a node has run on a directory. None has on a snapshot.
+func HasIdentity(fs vfs.FS, dir string) bool {
+	_, err := fs.Stat(fs.PathJoin(dir, identityFile))
+	return err == nil
+}
