@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math"
 	"net/http"
 	"net/url"
@@ -79,7 +80,7 @@ func (r request) value(name string) string { return r.form.Get(name) }
 
 // requireOnly fails if a request has anything but these parameters: another one, a file, or a body that is not a form.
 func (r request) requireOnly(names ...string) error {
-	for name := range r.form {
+	for _, name := range slices.Sorted(maps.Keys(r.form)) {
 		if !slices.Contains(names, name) {
 			return failf(badData, "unknown parameter %.50q: use only %s, in the URL or an uncompressed form", name, strings.Join(names, ", "))
 		}
