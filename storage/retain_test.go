@@ -67,6 +67,7 @@ func TestRetentionByTime(t *testing.T) {
 	db.Maintain(ctx, due)
 	require.Len(t, names, 2)
 	require.Len(t, db.parts.snapshot(), 3)
+	require.Zero(t, db.Extent().LimitReached)
 	for s := set.At(); ; s = set.At() {
 		it, n := chunk.NewIterator(s.Chunks), 0
 		for it.Next() != 0 {
@@ -114,6 +115,7 @@ func TestRetentionBySize(t *testing.T) {
 	require.NoError(t, db.SetRetention(Retention{Raw: db.opts.Retention, Tiers: db.opts.Tiers, Bytes: sizes}))
 	db.Maintain(ctx, time.UnixMilli(longAgo+6*testSlot))
 	require.Len(t, db.parts.snapshot(), 3)
+	require.Equal(t, sizes, db.Extent().LimitReached)
 	want := readAll(t, db.DB)
 	require.Len(t, want[key("0")], 60)
 	for at := range want[key("0")] {
