@@ -55,7 +55,7 @@ func (m *simulation) loadFixture(commit string) *oldData {
 		n.cfg.Cluster.Name, n.cfg.Cluster.OutboxSize = "e2e", 0
 		n.cfg.Cluster.ConfirmUpgrade = protocol.Release(protocol.Current)
 		require.NoError(m.t, n.cfg.Storage.Retention.Set("99y,5m:100y"))
-		m.configure(n, "retention: {rules: [{match: debug_level, keep: 2d}]}")
+		m.configure(n, "access: {enabled: false}, retention: {rules: [{match: debug_level, keep: 2d}]}")
 	}
 
 	file, err := os.Open("../e2e/testdata/released-" + commit + ".tar.gz")
