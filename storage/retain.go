@@ -58,8 +58,8 @@ func (db *DB) retainLocked(ctx context.Context, now time.Time) error {
 	}
 	parts := db.parts.snapshot()
 	list := retainedOf(parts)
-	before := db.expiryAt(now)
-	excess := oversize(list, db.retention.Load().Bytes)
+	before, limit := db.expiryAt(now), db.retention.Load().Bytes
+	excess := oversize(list, limit)
 	if excess > 0 && db.downsamplesNext(list, now) {
 		// Downsampling frees space and loses less. It can wait for the rewrite of a day, but not for that of a month.
 		excess = 0
@@ -73,6 +73,9 @@ func (db *DB) retainLocked(ctx context.Context, now time.Time) error {
 		db.keptFrom.Store(max(db.keptFrom.Load(), p.Meta().MaxT+1))
 		if list[i].maxT >= before(list[i].width) {
 			db.recordSizeDrop(sizeDrop{at: db.opts.Clock.Now().UnixMilli(), before: list[i].maxT + 1})
+		}
+		if list[i].maxT >= db.expiry(now)(list[i].width) {
+			db.limitReached.Store(limit)
 		}
 		db.supersede([]*part{p})
 		if err := db.dropGone(ctx); err != nil {

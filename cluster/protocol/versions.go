@@ -25,6 +25,7 @@ const (
 	ListedTurns          = Release090 // The list of a pushed group says whether processes take turns in it.
 	MarkedPuts           = Release090 // At an active site, the timestamp of a push shows whether it was a PUT.
 	CheckedImports       = Release090 // Replicas say which samples of an import conflict with theirs, and what their size limits keep.
+	AnnouncedLosses      = Release090 // Nodes publish that they have sent BarographSamplesLost.
 )
 
 // TooOld follows the name of a site or a region that is refused.

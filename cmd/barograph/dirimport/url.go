@@ -71,7 +71,7 @@ func (im *importer) readOwnSamples(ctx context.Context, span series.Span) {
 	const unchecked = "cannot check whether both servers have scraped the same time"
 	server, err := urlsource.Open(ctx, urlsource.Options{
 		URL: im.Server.URL, Client: im.Server.Client, RetryTimeout: ownSamplesTimeout,
-		Policy: coverage.RemoteRead, // The import may be meant to fill what the server lacks.
+		Policy: coverage.Query, // The import may be meant to fill what the server lacks.
 	})
 	switch {
 	case err != nil && im.source.IsVictoriaMetrics():

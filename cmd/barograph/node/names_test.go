@@ -20,7 +20,8 @@ import (
 // rareFiles are in the data directory only in situations that other tests create. If TestMain reports a file that the golden
 // list lacks, add it here.
 var rareFiles = []string{
-	"build/Nd-N-N-N.sst", "build/Nh-N-N-N.sst", "build/Nm-N-N-N.sst", "had-users", "had-users.new", "new-data", "new-data.new",
+	"build/Nd-N-N-N.sst", "build/Nh-N-N-N.sst", "build/Nm-N-N-N.sst", "had-rules", "had-rules.new", "had-users", "had-users.new", "new-data", "new-data.new",
+	"build/marker-clock-gap", "build/marker-clock-gap.new", "build/marker-size-reached", "build/marker-size-reached.new",
 	"alarms", "alarms.new", "alertmanager-config", "alertmanager-config.new", "clock-jump", "clock-jump.new", "disk-probe", "writes",
 	"acknowledged-raw-N-N", "acknowledged-raw-N-N.new", "rescue", "rescue.new", "snapshots/TIME-RANDOM/rescued", "snapshots/TIME-RANDOM/rescued.new",
 	"latest-loss", "latest-loss.new", "samples-lost", "samples-lost.new", "unsynced", "unsynced.new",
@@ -36,7 +37,7 @@ func TestGoldenNames(t *testing.T) {
 	var names nameSet
 	bubble.Test(t, func(t *testing.T) { newNames(t, &names).run() })
 	names.add(fileNames, rareFiles...)
-	names.add(gossipNames, "halted", "remote_write.off", "replaces", "upgrade") // These are rare too.
+	names.add(gossipNames, "halted", "loss.announced", "remote_write.off", "replaces", "upgrade") // These are rare too.
 	names.add(methodNames, "alertmanager.send", "site.refusals")
 	var b strings.Builder
 	for _, heading := range []string{methodNames, connectionNames, stateNames, gossipNames, fileNames} {
