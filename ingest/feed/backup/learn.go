@@ -22,7 +22,11 @@ type news struct {
 
 // learn adds the news, and the periods that have to be consolidated, to the backlog.
 func (c contents) learn(cursor feed.Cursor, n news, cal calendar) feed.Cursor {
-	changed, recheck := n.Changed, n.Rewritten
+	// A crash on a full disk can keep a deletion out of the change log, but not out of the list of deletions.
+	changed, recheck := n.Changed, slices.Clone(n.Rewritten)
+	for _, d := range n.Deletions {
+		recheck = append(recheck, d.Span)
+	}
 	if n.Unknown {
 		// The backup is incomplete until it has compared all times, including those that the cluster has dropped.
 		changed = []series.Span{series.Always()}

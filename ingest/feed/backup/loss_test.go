@@ -2,6 +2,7 @@ package backup
 
 import (
 	"math"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -33,6 +34,23 @@ func TestDeletionAfterALoss(t *testing.T) {
 		require.Empty(w.t, w.now(0).Warnings)
 		require.Nil(w.t, w.status().Loss)
 		w.requireCurrent()
+	})
+}
+
+// After a crash on a full disk, only the list of deletions may show that samples are gone.
+func TestDeletionThatTheChangeLogLacks(t *testing.T) {
+	inWorld(t, 2, func(w *world) {
+		w.backedUp()
+		name, span := seriesName(0), past(3*days, days)
+		w.locked(func() {
+			w.mu.samples[name] = slices.DeleteFunc(w.mu.samples[name], func(t int64) bool { return span.Mint <= t && t <= span.Maxt })
+		})
+		w.record(name, span)
+
+		// Until it is pruned, a backup lists the deletion, which a restore applies.
+		time.Sleep(5 * days)
+		w.requireCurrent()
+		require.Empty(w.t, w.open(math.MaxInt64).Deletions)
 	})
 }
 
