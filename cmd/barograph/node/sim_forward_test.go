@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/prometheus/prompb"
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/placement"
@@ -350,12 +351,17 @@ func (m *simulation) pairsAndMetadata() {
 	rng := rand.New(rand.NewPCG(1, 1))
 	for round, n := range m.nodes {
 		for value, replica := range []string{"elected", "other"} {
-			var body strings.Builder
-			for i := range simSeries {
-				fmt.Fprintf(&body, "paired{pair=\"p\",__replica__=%q,i=\"%d\"} %d\n", replica, i, value+1)
-			}
 			time.Sleep(100 * time.Millisecond)
-			require.True(m.t, m.send(m.nodes[rng.IntN(len(m.nodes))], body.String()))
+			req := &prompb.WriteRequest{}
+			for i := range simSeries {
+				req.Timeseries = append(req.Timeseries, prompb.TimeSeries{
+					Labels: []prompb.Label{
+						{Name: "__name__", Value: "paired"}, {Name: "__replica__", Value: replica}, {Name: "i", Value: fmt.Sprint(i)}, {Name: "pair", Value: "p"},
+					},
+					Samples: []prompb.Sample{{Timestamp: time.Now().UnixMilli(), Value: float64(value + 1)}},
+				})
+			}
+			require.True(m.t, m.deliver(m.t.Context(), m.nodes, rng.IntN(len(m.nodes)), req))
 		}
 		require.True(m.t, m.send(n, fmt.Sprintf("# HELP metric%d Help %[1]d.\n# TYPE metric%[1]d gauge\nmetric%[1]d 1\ntwin{i=%q} 1\ntwin{i=%q} 2\n", round, twins[0], twins[1])))
 	}
