@@ -221,5 +221,14 @@ func (g *Gateway) endGroup(e *entry, r *request) error {
 		return err
 	}
 	e.Finish(due)
-	return g.saveList(r.ctx, e)
+	if err := g.saveList(r.ctx, e); err != nil {
+		return err
+	}
+
+	// The markers follow the last push, so they may be ahead of the clock. Until then, queries would still find the group, and the
+	// markers would hide the first push of a new group with this key.
+	if ahead := min(due.Ended()-g.now(), group.VisibleAfter); ahead > 0 {
+		backoff.Sleep(r.ctx, time.Duration(ahead)*time.Millisecond)
+	}
+	return nil
 }

@@ -107,6 +107,15 @@ func TestDelete(t *testing.T) {
 	})
 }
 
+func TestPushRightAfterADeletion(t *testing.T) {
+	inWorld(t, Settings{}, func(w *world) {
+		require.Equal(t, 200, w.push("PUT", importGroup, "a 1\n"))
+		require.Equal(t, 202, w.push("DELETE", importGroup, ""))
+		require.Equal(t, 200, w.push("PUT", importGroup, "a 2\n"))
+		require.Equal(t, []string{"a"}, w.current())
+	})
+}
+
 func TestARestartGoesOn(t *testing.T) {
 	inWorld(t, Settings{Interval: 10 * time.Second}, func(w *world) {
 		require.Equal(t, 200, w.push("PUT", backup, "b 1\n"))

@@ -29,6 +29,9 @@ type Due struct {
 	ended    int64 // the stale markers are up to this time
 }
 
+// Ended returns the time up to which the stale markers were added.
+func (d Due) Ended() int64 { return d.ended }
+
 // Expired reports whether the group has had no push for its TTL.
 func (g *Group) Expired(at Timing) bool {
 	return at.TTL > 0 && at.Now-max(g.pushed, g.failed) >= at.TTL
