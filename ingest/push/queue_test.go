@@ -33,18 +33,19 @@ func TestOnlyUnknownPushesWaitAtTheGate(t *testing.T) {
 		for _, job := range []string{"known", "deleted", "changed"} {
 			require.Equal(t, 200, w.push("PUT", "/metrics/job/"+job, job+" 1\n"))
 		}
+		w.after(time.Millisecond) // Otherwise the DELETE would wait for the time of its markers.
 
-		free := fill()
+		began, free := time.Now(), fill()
 		first, changed := w.background("PUT", "/metrics/job/first", "first 1\n"), w.background("PUT", "/metrics/job/changed", "changed 2\nb 1\n")
 		require.InDelta(t, 2, w.metric("waiting_requests"), 0)
 		require.Equal(t, 200, w.push("PUT", "/metrics/job/known", "known 2\n"))
 		require.Equal(t, 202, w.push("DELETE", "/metrics/job/deleted", ""))
-		require.Zero(t, time.Since(w.begin))
+		require.Zero(t, time.Since(began))
 		w.after(w.settings.Interval) // A group is not repeated in the interval of its push.
 		require.True(t, w.continues(`changed", job="changed`), "repeats don't wait either")
 
 		require.Equal(t, []int{503, 503}, []int{first(), changed()})
-		require.Equal(t, admission.MaxPushWait, time.Since(w.begin))
+		require.Equal(t, admission.MaxPushWait, time.Since(began))
 		require.Zero(t, w.metric("waiting_requests"))
 		require.InDelta(t, 2, w.metric("groups"), 0)
 

@@ -1,9 +1,6 @@
 package alertmanager
 
 import (
-	"slices"
-
-	"github.com/barograph-db/barograph/cluster/gossip"
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/protocol"
 )
@@ -14,8 +11,12 @@ const lossKey = "loss.announced"
 // LossAnnounced reports whether a receiver has got SamplesLostAlert for the present loss. Only a few nodes send it, but all that
 // evaluate rules wait for it.
 func LossAnnounced(p peers.Peers) bool {
-	// The entry of a dead node may be about an earlier loss.
-	return slices.ContainsFunc(p.Published(lossKey), func(e gossip.Entry) bool { return len(e.Value) > 0 && p.Alive(e.Node) })
+	for _, entry := range p.Published(lossKey) {
+		if len(entry.Value) > 0 && p.Alive(entry.Node) { // The entry of a dead node may be about an earlier loss.
+			return true
+		}
+	}
+	return false
 }
 
 // publishLoss tells the other nodes whether this one has announced the present loss.
