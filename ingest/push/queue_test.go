@@ -69,7 +69,9 @@ func TestRequestsTakeEffectInTheOrderOfTheirArrival(t *testing.T) {
 
 			require.Less(t, w.push(last, backup, "a 4\n"), 300)
 			require.Equal(t, []int{200, 200}, []int{second(), third()})
-			require.Zero(t, time.Since(w.begin))
+
+			// Nothing waits at the gate. A DELETE waits for its markers, which follow the timestamps of the three pushes.
+			require.Equal(t, map[string]time.Duration{"PUT": 0, "DELETE": 3 * time.Millisecond}[last], time.Since(w.begin))
 			w.after(time.Minute)
 			require.Equal(t, want, w.runs("a"))
 			require.Equal(t, "1 x", w.runs("c"))
