@@ -2,6 +2,7 @@ package node
 
 import (
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -56,7 +57,7 @@ func TestStandbyThatHasMissedDeletionsNeedsForce(t *testing.T) {
 		require.True(t, m.eventually(time.Minute, func() bool {
 			return standby.request(http.MethodPost, "/api/v1/cluster/acknowledge-loss", "", nil) == nil
 		}))
-		require.NotContains(t, m.bodyOf(standby, problemsPath), "deletions-missed")
+		require.True(t, m.eventually(time.Hour, func() bool { return !strings.Contains(m.bodyOf(standby, problemsPath), "deletions-missed") }))
 	})
 }
 

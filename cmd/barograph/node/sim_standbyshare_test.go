@@ -119,6 +119,7 @@ func TestWindowsDoNotReplaceRawSamplesOfAStandby(t *testing.T) {
 		c.copy.stop(standby)
 		at := old.Add(time.Hour + 100*time.Second).UnixMilli()
 		c.region.call(http.MethodPost, "/api/v1/import/prometheus", fmt.Sprintf("old_total{s=\"0\"} 1 %d\nlate 1 %[1]d\n", at))
+		c.region.call(http.MethodPost, "/api/v1/import/prometheus", "current 1\n") // Otherwise the restart looks like a jump of the clock.
 		c.region.call(http.MethodPost, "/api/v1/admin/storage/flush", "")
 		c.region.stop(primary)
 		require.NoError(t, primary.cfg.Storage.Retention.Set("5d,5m:1y"))
