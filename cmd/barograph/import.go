@@ -248,7 +248,7 @@ func reportLeftOut(s streams, command string, result bulk.Result, allowMissing b
 		if allowMissing {
 			fmt.Fprintf(s.err, "warning: the %s lacks %s\n", command, reason)
 		} else {
-			errs = append(errs, fmt.Errorf("%s: the server has left out %s. Add --allow-missing to accept that", command, reason))
+			errs = append(errs, fmt.Errorf("%s: the server has left out %s. Add --allow-missing to keep what the server has", command, reason))
 		}
 	}
 	return errors.Join(errs...)

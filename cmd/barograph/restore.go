@@ -44,7 +44,7 @@ type restorer struct {
 }
 
 func restoreCommand(app *kingpin.Application) command {
-	clause := app.Command("restore", "Restore a backup into a running node or cluster. A restore only adds data, so it is safe to repeat.")
+	clause := app.Command("restore", "Restore a backup into a running node or cluster. A restore deletes no series, and is safe to repeat.")
 	c := &restorer{}
 	c.source.register(clause, "It is required to restore the target's own backups without --as-of, if the target has "+
 		"taken over from the other cluster, if the other backups are those of a drill, "+

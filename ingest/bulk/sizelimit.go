@@ -120,7 +120,7 @@ func (c *Client) CheckSizeLimit(ctx context.Context) error {
 		}
 
 		err = fmt.Errorf("the server's size limit has no room for samples from %s to %s; raise --storage.retention-size or "+
-			"barograph.retention.size and run this command again, or leave that time out", formatTime(from), formatTime(cut.Before))
+			"barograph.retention.size and run this command again, or leave those samples out", formatTime(from), formatTime(cut.Before))
 		if cut.Provisional { // Downsampling may yet make room.
 			return httpretry.WithStatus(err, http.StatusServiceUnavailable, nil)
 		}

@@ -29,7 +29,7 @@ func (g *Gateway) readWithoutLoad(e *entry, r *request) (covers bool) {
 	}
 
 	e.Expect(userScope, g.view.Load())
-	if e.Read(r.push) != nil || !e.Covers(r.push, list) { // Even an error may depend on the series that the group has.
+	if e.Read(r.push) != nil || !e.Covers(r.push, list) || g.checkRivals(e, r) != nil { // Even an error may depend on the series that the group has.
 		return false
 	}
 	fp, stored := e.FailureSeries()

@@ -29,7 +29,7 @@ type Gateway struct {
 	waiting   atomic.Int64              // pushes at the gate
 	caughtUp  atomic.Pointer[time.Time] // when the last successful Options.catchUp began
 	removed   atomic.Pointer[time.Time] // when this node last removed a list
-	noQuorum  atomic.Pointer[time.Time] // when noticeOtherList last gave up
+	noQuorum  atomic.Pointer[time.Time] // when tryCatchUp last gave up
 	warned    atomic.Pointer[time.Time] // see retryLogger
 
 	mu struct {

@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/intake"
@@ -22,7 +23,7 @@ import (
 
 // ServeHTTP takes PUT, POST and DELETE of /metrics/job/JOB/NAME/VALUE...
 func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	req := &request{ctx: r.Context(), arrived: g.now()}
+	req := &request{ctx: r.Context(), arrived: g.now(), received: time.Now()}
 	q := g.opts.Intake.BeginPriority("push", w, r)
 	defer q.End()
 	key, err := g.groupOf(r.URL.Path, scope.Of(r.Context()))

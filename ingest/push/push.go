@@ -117,15 +117,23 @@ func (g *Gateway) read(e *entry, r *request, first bool) error {
 	if err := e.Enter(scope.Of(r.ctx)); err != nil {
 		return err
 	}
-
-	err := e.Read(r.push)
-	if errors.Is(err, group.ErrInOtherGroup) && g.opts.catchUp != nil { // Another node may just have deleted that group.
-		if err := g.catchUp(r.ctx); err != nil {
-			return &ingest.Error{Reason: ingest.StoreUnavailable, Err: err}
-		}
-		err = e.Read(r.push)
+	if err := e.Read(r.push); err != nil {
+		return classify(err)
 	}
-	return classify(err)
+	return classify(g.checkRivals(e, r))
+}
+
+// checkRivals refuses a push that would add a series of another group.
+func (g *Gateway) checkRivals(e *entry, r *request) error {
+	if !e.AddsSeries(r.push) {
+		return nil
+	}
+
+	// The client may just have pushed or deleted that group on another node.
+	if last := g.caughtUp.Load(); last == nil || last.Before(r.received) {
+		g.tryCatchUp(r.ctx)
+	}
+	return e.CheckRivals(r.push)
 }
 
 // invalidBody is the error of a body that can't be parsed, or is inconsistent.

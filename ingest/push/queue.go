@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/admission"
@@ -16,7 +17,9 @@ import (
 type request struct {
 	ctx     context.Context
 	arrived int64
-	push    *group.Push // nil for a deletion
+	// received is the same moment by the monotonic clock.
+	received time.Time
+	push     *group.Push // nil for a deletion
 	// freeBody gives back the body of the push, once that has been read.
 	freeBody func()
 	// series is an estimate of the series in the push.

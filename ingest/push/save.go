@@ -84,23 +84,38 @@ func (g *Gateway) isCaughtUp(e *entry) bool {
 // noticeOtherList makes a held group load a list that another node has saved, before a push that is likely to change the list. To find
 // that out only when it is saved would fail the push. Without a quorum the push goes on, since it may leave the list as it is.
 func (g *Gateway) noticeOtherList(ctx context.Context, e *entry) {
-	if last := g.noQuorum.Load(); g.opts.catchUp == nil || last != nil && time.Since(*last) < writeTime {
+	if !g.mayCatchUp() {
 		return
 	}
 	differs := func() bool { return e.State() != group.Listed && !g.knowsList(e) }
 
 	// This node's own last write may not have come back yet either.
-	if !g.isCaughtUp(e) || differs() {
-		ctx, cancel := context.WithTimeout(ctx, earlyCatchUpTimeout)
-		defer cancel()
-		if g.catchUp(ctx) != nil {
-			g.noQuorum.Store(new(time.Now()))
-			return
-		}
+	if (!g.isCaughtUp(e) || differs()) && !g.tryCatchUp(ctx) {
+		return
 	}
 	if differs() {
 		e.Outdate()
 	}
+}
+
+// mayCatchUp reports whether this node is in a cluster that has not just been found to lack a quorum.
+func (g *Gateway) mayCatchUp() bool {
+	last := g.noQuorum.Load()
+	return g.opts.catchUp != nil && (last == nil || time.Since(*last) >= writeTime)
+}
+
+// tryCatchUp is catchUp for a push that can go on without it, and reports whether it has succeeded.
+func (g *Gateway) tryCatchUp(ctx context.Context) bool {
+	if !g.mayCatchUp() {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, earlyCatchUpTimeout)
+	defer cancel()
+	if g.catchUp(ctx) != nil {
+		g.noQuorum.Store(new(time.Now()))
+		return false
+	}
+	return true
 }
 
 func (g *Gateway) putList(ctx context.Context, key groups.Group, list []byte) error {

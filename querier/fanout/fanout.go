@@ -171,7 +171,7 @@ func compareExemplars(a, b frame.Exemplar) int {
 }
 
 // Metadata asks all nodes of the view for the metadata of metric families. Nodes that don't answer are left out, unless
-// none does, or one has panicked.
+// none does, or one has panicked. A Final error, such as that of a missing region, fails the request too.
 func (f *Fanout) Metadata(ctx context.Context, v plan.View) ([]frame.Metadata, error) {
 	// Metadata has neither shards nor times, so no other cause applies, and no reader relies on having all of it.
 	isolation := f.Known(series.Always()).Filter(func(m coverage.Missing) bool { return m.Cause == coverage.Isolated })
@@ -194,6 +194,9 @@ func (f *Fanout) Metadata(ctx context.Context, v plan.View) ([]frame.Metadata, e
 		})
 	}
 	wait.Wait()
+	if final, ok := errors.AsType[*finalError](errors.Join(errs...)); ok {
+		return nil, final.err
+	}
 	if err := errors.Join(errs...); !slices.Contains(errs, nil) || errors.Is(err, panics.Err) {
 		return nil, err
 	}

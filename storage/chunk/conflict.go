@@ -29,6 +29,9 @@ func conflicts(theirs, ours series.Sample) bool {
 	a, b := floatHistogramOf(theirs), floatHistogramOf(ours)
 	switch {
 	case a == nil && b == nil:
+		if isExactInteger(theirs.V) && isExactInteger(ours.V) { // No rounding has changed these.
+			return theirs.V != ours.V
+		}
 		return !nearlyEqual(theirs.V, ours.V, math.Abs(ours.V))
 	case a == nil || b == nil:
 		return true
@@ -57,3 +60,6 @@ func nearlyEqualHistograms(a, b *histogram.FloatHistogram) bool {
 		slices.Equal(a.PositiveSpans, b.PositiveSpans) && slices.EqualFunc(a.PositiveBuckets, b.PositiveBuckets, closeTo) &&
 		slices.Equal(a.NegativeSpans, b.NegativeSpans) && slices.EqualFunc(a.NegativeBuckets, b.NegativeBuckets, closeTo)
 }
+
+// isExactInteger reports whether a value is a whole number in the range in which a float has every one.
+func isExactInteger(v float64) bool { return v == math.Trunc(v) && math.Abs(v) < 1<<53 }

@@ -25,6 +25,7 @@ func TestComparisonCountsConflicts(t *testing.T) {
 		"a smaller value":         {theirs: series.Sample{V: 5}, ours: series.Sample{V: 500}, conflicts: 1},
 		"a greater value":         {theirs: series.Sample{V: 500}, ours: series.Sample{V: 5}, stored: 1},
 		"rounding":                {theirs: series.Sample{V: 5}, ours: series.Sample{V: math.Nextafter(5, 6)}},
+		"large whole numbers":     {theirs: series.Sample{V: 1e12}, ours: series.Sample{V: 1e12 + 1}, conflicts: 1},
 		"infinity":                {theirs: series.Sample{V: 5}, ours: series.Sample{V: math.Inf(1)}, conflicts: 1},
 		"NaN":                     {theirs: series.Sample{V: 5}, ours: series.Sample{V: math.NaN()}, conflicts: 1},
 		"a start timestamp":       {theirs: series.Sample{V: 5}, ours: series.Sample{V: 5, ST: 1}},

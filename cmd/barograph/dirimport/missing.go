@@ -150,7 +150,8 @@ func DescribeLeftOut(r bulk.Result) (reasons []string) {
 	}
 	if c := r.Conflicts; c.Samples > 0 {
 		reasons = append(reasons, fmt.Sprintf("%s whose timestamps already have other values, for example of %s. To replace those values, "+
-			"delete their series with /api/v1/admin/tsdb/delete_series?match[]=SELECTOR&start=%s&end=%s, and run this command again",
+			"delete them and run this command again. POST /api/v1/admin/tsdb/delete_series?match[]=SELECTOR&start=%s&end=%s, with a selector of "+
+			"the corrected series, deletes ALL their samples in that time: if the input lacks some of them, delete the single timestamps instead",
 			counted(c.Samples, "sample"), oneLine(c.First), flagTime(c.Mint), flagTime(c.Maxt)))
 	}
 	return reasons

@@ -104,6 +104,15 @@ func TestQueriesEqualThoseOfAPushgateway(t *testing.T) {
 				node := newAPI(t, r.nodes[(i+1)%size].web)
 				requireSameSeries(t, p, gateway, reference, node, scraping)
 			}
+
+			// Each owner knows what the others have just acknowledged.
+			for i := range spreadGroups {
+				wide, narrow := fmt.Sprint("moved", i), fmt.Sprint("moved", i, "/disk/a")
+				for j, p := range []textPush{{"PUT", wide, "files{disk=\"a\"} 1\n"}, {"PUT", narrow, "files 2\n"}, {"DELETE", wide, ""}, {"PUT", narrow, "files 2\n"}} {
+					status, text := p.send(t, r.ports[i%size])
+					require.Equal(t, []int{200, 400, 202, 200}[j], status, "%q: %s", p, text)
+				}
+			}
 		})
 	}
 }

@@ -117,7 +117,7 @@ func TestRegionWithUsers(t *testing.T) {
 	require.Contains(t, text, "region shanghai is left out")
 	require.Contains(t, text, "401 Unauthorized: check the credentials")
 	require.NotContains(t, text, "guess")
-	for _, path := range []string{strict, query + "&partial_response=false", "/region/all/federate?match[]=m"} {
+	for _, path := range []string{strict, query + "&partial_response=false", "/region/all/federate?match[]=m", "/region/all/api/v1/metadata"} {
 		resp, text := bj.do(http.MethodGet, path, "")
 		require.Equal(t, http.StatusServiceUnavailable, resp.StatusCode, path)
 		require.Regexp(t, "region shanghai: .*; add partial_response=true", text)

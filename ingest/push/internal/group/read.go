@@ -76,15 +76,17 @@ func (g *Group) Read(p *Push) (err error) {
 		}
 	}
 	p.joining = p.shape.joining()
-	if err = g.checkSize(p); err == nil {
-		err = g.checkRivals(p)
-	}
-	if err != nil {
-		g.forgetShapes(func(s *shape) bool { return s == p.shape })
-		g.reader = nil
-		g.pruneFamilies()
+	if err = g.checkSize(p); err != nil {
+		g.discard(p)
 	}
 	return err
+}
+
+// discard forgets what reading a push that is refused has added to the group.
+func (g *Group) discard(p *Push) {
+	g.forgetShapes(func(s *shape) bool { return s == p.shape })
+	g.reader = nil
+	g.pruneFamilies()
 }
 
 // knownShape returns the shape for the pattern of a push, or nil.

@@ -1,8 +1,8 @@
 package group
 
 import (
-	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/barograph-db/barograph/ingest/exposition"
 	"github.com/barograph-db/barograph/ingest/push/groups"
@@ -10,28 +10,35 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// ErrInOtherGroup rejects a push that would add a series which another group has, as a Pushgateway does.
-var ErrInOtherGroup = errors.New("a series can be in only one group")
+// isNewToList reports whether a member of a push is not among the series that continue in the group.
+func (g *Group) isNewToList(m *member) bool { return (!m.joined || !g.stays(m)) && !m.family.own() }
 
-// checkRivals returns ErrInOtherGroup for a push that was read, or nil. A series that the group has already is never refused.
-func (g *Group) checkRivals(p *Push) error {
-	var rivals *groups.Rivals
+// AddsSeries reports whether a push that was read has series that another group may have instead.
+func (g *Group) AddsSeries(p *Push) bool {
+	if p.covers != nil {
+		return p.covers.grows
+	}
+	return slices.ContainsFunc(p.shape.members, g.isNewToList)
+}
+
+// CheckRivals refuses a push that would add a series which another group has, as a Pushgateway does. Its errors are like those of Read.
+func (g *Group) CheckRivals(p *Push) error {
+	rivals := groups.NewRivals(g.opts.Lists, g.Key)
+	if rivals == nil {
+		return nil
+	}
 	for _, m := range p.shape.members {
-		if m.joined && g.stays(m) || m.family.own() {
+		if !g.isNewToList(m) {
 			continue
-		}
-		if rivals == nil {
-			if rivals = groups.NewRivals(g.opts.Lists, g.Key); rivals == nil {
-				return nil
-			}
 		}
 		other, found := rivals.Find(m.pushed.Labels, m.id())
 		if !found {
 			continue
 		}
+		g.discard(p)
 
 		// If the keys differ only in empty labels, recording the failure would overwrite the times of the other group.
-		err := fmt.Errorf("%.200s is in the group %.200s, and %w: delete that group first", m.pushed.Labels, other, ErrInOtherGroup)
+		err := fmt.Errorf("%.200s is in the group %.200s, and a series can be in only one: delete that group first", m.pushed.Labels, other)
 		if ownSeries(g.opts.Hasher, check.PushTime, other).Key == ownSeries(g.opts.Hasher, check.PushTime, g.Key).Key {
 			return err
 		}
