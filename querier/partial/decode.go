@@ -396,7 +396,9 @@ func (d *decoder) layout(h *histogram.FloatHistogram) {
 	}
 	h.PositiveSpans, h.PositiveBuckets = d.spans()
 	h.NegativeSpans, h.NegativeBuckets = d.spans()
-	if n := d.upTo(len(d.Rest)); n > 0 {
+
+	// Evenly spaced bounds are packed into far less than a byte each.
+	if n := d.upTo(len(d.Rest) * chunk.MaxDecimalSamples); n > 0 {
 		h.CustomValues = d.floats(n)
 	}
 	if d.Err() != nil {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/prometheus/prometheus/model/histogram"
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/storage/fields"
@@ -83,6 +84,21 @@ func TestRoundTrip(t *testing.T) {
 			requireSame(t, wantResults, results)
 		}
 	}
+}
+
+func TestRoundTripOfManyCustomBounds(t *testing.T) {
+	h := &histogram.FloatHistogram{
+		Schema: histogram.CustomBucketsSchema, Count: 1, PositiveSpans: []histogram.Span{{Length: 1}}, PositiveBuckets: []float64{1},
+	}
+	for bound := range 3000 {
+		h.CustomValues = append(h.CustomValues, float64(bound))
+	}
+	sum := aggregate(Sum, 1, 0).New()
+	sum.Add(nil, Values{Floats: []float64{Absent}, Histograms: []*histogram.FloatHistogram{h}})
+
+	results, _, ok := roundTrip(t, &Set{Op: Sum, Steps: 1, Groups: []GroupColumn{{Column: sum}}}).Groups[0].Column.Finish()
+	require.True(t, ok)
+	require.Equal(t, h.CustomValues, results[0].Histograms[0].CustomValues)
 }
 
 func requireSame(t *testing.T, want, got []Result) {
