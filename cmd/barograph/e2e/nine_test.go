@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/prometheus/prompb"
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
@@ -108,6 +109,20 @@ func otlpRequest() string {
 	return `{"resourceMetrics":[{"scopeMetrics":[{"metrics":[{"name":"otlp","gauge":{"dataPoints":[` + strings.Join(points, ",") + `]}}]}]}]}`
 }
 
+// pairRequest has a sample of each series from one replica of an HA pair.
+func pairRequest(replica string, value float64) []byte {
+	var req prompb.WriteRequest
+	for i := range manySeries {
+		req.Timeseries = append(req.Timeseries, prompb.TimeSeries{
+			Labels: []prompb.Label{
+				{Name: "__name__", Value: "paired"}, {Name: "__replica__", Value: replica}, {Name: "i", Value: fmt.Sprint(i)}, {Name: "pair", Value: "p"},
+			},
+			Samples: []prompb.Sample{{Timestamp: time.Now().UnixMilli(), Value: value}},
+		})
+	}
+	return encodeWrite(&req)
+}
+
 // On nine nodes two thirds of all samples are forwarded. Every source of samples works, and a standby region of nine nodes
 // receives them all.
 func TestNineNodes(t *testing.T) {
@@ -137,8 +152,8 @@ func TestNineNodes(t *testing.T) {
 	require.Regexp(t, fmt.Sprintf(`"rejectedDataPoints": ?"?%d\b`, manySeries/3), answer)
 	status, answer = r.send(r.nodes[3], http.MethodPut, "/metrics/job/batch", "text/plain", seriesLines(`pushed{i="%d"} 1`))
 	require.Equal(t, http.StatusOK, status, answer)
-	r.importText(r.nodes[4], seriesLines(`paired{pair="p",__replica__="elected",i="%d"} 1`))
-	r.importText(r.nodes[5], seriesLines(`paired{pair="p",__replica__="other",i="%d"} 100`))
+	load.mustWrite(r.nodes[4], pairRequest("elected", 1))
+	load.mustWrite(r.nodes[5], pairRequest("other", 100))
 	want := map[string]int{
 		"sum(imported)": manySeries, "count(kill_test)": len(r.nodes) * seriesPerSender, "sum(otlp)": manySeries * 2 / 3,
 		"count(max by (i) (scraped))": manySeries, "sum(pushed)": manySeries, "sum(sum_over_time(paired[1h]))": manySeries, "count(second)": manySeries,
