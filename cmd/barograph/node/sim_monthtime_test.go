@@ -23,6 +23,9 @@ const (
 // skipDays lets days pass while all nodes are stopped, which costs nothing. Clients then deliver samples for those days. A
 // member that was down stays down.
 func (m *month) skipDays() {
+	// Nodes that all stop at once have no quorum left to record a notification that has just been sent.
+	time.Sleep(time.Second)
+
 	m.backfillAtRandom()
 	stopped := time.Now()
 	m.stopLoad()
