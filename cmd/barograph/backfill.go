@@ -43,7 +43,7 @@ func rulesBackfillCommand(parent *kingpin.CmdClause) command {
 	clause.Flag("owner", "Owner of the groups on the server, if a user with a scope has loaded them. It determines the evaluation timestamps, "+
 		"but not the scope, which is that of your credentials.").StringVar(&b.owner)
 	clause.Flag("window", "Time range that each query to the server covers.").Default("2h").DurationVar(&b.window)
-	clause.Flag("allow-missing", "Continue where the server reports that it lacks samples, and exit with 0 even if it keeps other values in place of some results.").
+	clause.Flag("allow-missing", "Continue where the server reports that it lacks samples, and exit with 0 even if it keeps earlier results that differ.").
 		BoolVar(&b.allowMissing)
 	clause.Arg("file", "Rule files.").Required().StringsVar(&b.files)
 	return command{clause: clause, run: b.run}
@@ -108,7 +108,23 @@ func (b *backfiller) run(s streams) error {
 	if covered := job.Coverage(); !covered.Complete() {
 		fmt.Fprintf(s.out, "the server lacked samples, so some results may be wrong or missing (%s)\n", causesText(covered))
 	}
-	return errors.Join(reportLeftOut(s, "backfill", result, b.allowMissing), b.outcome(ctx, reached, err))
+	return errors.Join(reportLeftOut(s, "backfill", result, b.allowMissing), b.reportLeftovers(s, job.Leftovers()), b.outcome(ctx, reached, err))
+}
+
+// reportLeftovers fails the command if the server keeps results that the rules do not yield, unless the user allows that.
+func (b *backfiller) reportLeftovers(s streams, l backfill.Leftovers) error {
+	if l.Samples == 0 {
+		return nil
+	}
+
+	format := func(t int64) string { return time.UnixMilli(t).UTC().Format(time.RFC3339Nano) }
+	text := fmt.Sprintf("the server keeps %s that these rules do not yield, for example of %s", counted(l.Samples, "earlier result"), escape(l.Metric))
+	if b.allowMissing {
+		fmt.Fprintln(s.err, "warning:", text)
+		return nil
+	}
+	return fmt.Errorf("backfill: %s. To remove them, POST /api/v1/admin/tsdb/delete_series?match[]=SELECTOR&start=%s&end=%s, with a selector of "+
+		"the rules' series, and run this command again. Add --allow-missing to keep them", text, format(l.Mint), format(l.Maxt))
 }
 
 // outcome returns the error of a backfill that has ended with err, and whose results are stored up to the time reached.

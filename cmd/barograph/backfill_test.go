@@ -168,12 +168,16 @@ func TestBackfillAnnotations(t *testing.T) {
 	require.NoError(t, os.WriteFile(path, []byte("groups: [{name: g, rules: [{record: r, expr: x}]}]"), 0o600))
 	var queries, writes atomic.Int64
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		looksForLeftovers := strings.HasPrefix(r.FormValue("query"), "count(")
 		_, _ = io.Copy(io.Discard, r.Body)
 		annotations := `"infos":["old samples are downsampled"]`
 		switch r.URL.Path {
 		case "/api/v1/write":
 			writes.Add(1)
 		case "/api/v1/query_range":
+			if looksForLeftovers {
+				break
+			}
 			switch queries.Add(1) {
 			case 3:
 				annotations = `"warnings":["mixed types"],"infos":["old samples are downsampled","not a counter"]`

@@ -93,6 +93,47 @@ func TestCorrectionsAreStoredOrFail(t *testing.T) {
 	}
 }
 
+func TestBackfillWithFewerResults(t *testing.T) {
+	testenv.Long(t)
+	testenv.NoRace(t)
+	serving(t, t.TempDir(), "--web.enable-admin-api").requireFewerResultsAreNoticed()
+}
+
+// requireFewerResultsAreNoticed backfills two rules of one metric for ten minutes, and then corrects one so that it has one series less.
+func (p *process) requireFewerResultsAreNoticed() {
+	end := time.Now().Add(-time.Hour)
+	backfill := func(group, firstRule string, flags ...string) (code int, errOut string) {
+		rules := fmt.Sprintf("groups: [{name: %s, rules: [{record: result, expr: '%s'}, {record: result, expr: '1', labels: {of: %[1]s}}]}]", group, firstRule)
+		code, _, errOut = do(append([]string{
+			"rules", "backfill", "--url=" + p.url, "--namespace=n", "--window=4m", fileWith(p.t, rules),
+			fmt.Sprint("--start=", end.Add(-10*time.Minute).Unix()), fmt.Sprint("--end=", end.Unix()),
+		}, flags...)...)
+		return code, errOut
+	}
+	const (
+		wrong = `label_replace(vector(1), "host", "a", "", "") or label_replace(vector(1), "host", "b", "", "")`
+		right = `label_replace(vector(1), "host", "a", "", "")`
+	)
+
+	// Neither a repeat nor another group with the same metric has leftovers.
+	for _, args := range [][2]string{{"g", wrong}, {"g", wrong}, {"other", "vector(1) > 1"}} {
+		code, errOut := backfill(args[0], args[1])
+		require.Zero(p.t, code, errOut)
+	}
+
+	code, errOut := backfill("g", right)
+	require.Equal(p.t, 1, code)
+	require.Contains(p.t, errOut, "10 earlier results that these rules do not yield, for example of result")
+	code, warning := backfill("g", right, "--allow-missing")
+	require.Zero(p.t, code, warning)
+	require.Contains(p.t, warning, "10 earlier results")
+
+	p.change(strings.Replace(suggestedDeletion.FindStringSubmatch(errOut)[1], "SELECTOR", url.QueryEscape(`result{host!=""}`), 1))
+	code, errOut = backfill("g", right)
+	require.Zero(p.t, code, errOut)
+	require.Equal(p.t, []string{"10"}, p.valuesAt(`sum(count_over_time(result{host!=""}[1d]))`, time.Now()))
+}
+
 func TestTextIntoDownsampledWindows(t *testing.T) {
 	testenv.Long(t)
 	testenv.NoRace(t)

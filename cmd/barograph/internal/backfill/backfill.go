@@ -35,8 +35,9 @@ type Backfill struct {
 	caller  apiclient.Caller
 	ordered []*pastRule
 
-	noted    map[string]bool
-	coverage coverage.Coverage
+	noted     map[string]bool
+	coverage  coverage.Coverage
+	leftovers Leftovers
 }
 
 // New puts the rules in order. It sends no request.
@@ -72,10 +73,14 @@ func (b *Backfill) Coverage() coverage.Coverage { return b.coverage }
 func (b *Backfill) Run(ctx context.Context) (reached int64, err error) {
 	to, length := b.opts.To, b.opts.Window.Milliseconds()
 	for from := b.opts.From; from < to; from += length {
+		until, written := min(to, from+length), resultCounts{}
 		for _, r := range b.ordered {
-			if err := b.rule(ctx, r, from, min(to, from+length)); err != nil {
+			if err := b.rule(ctx, r, written, from, until); err != nil {
 				return from, fmt.Errorf("group %s, rule %s: %w", r.group.Name, r.Name, err)
 			}
+		}
+		if err := b.findLeftovers(ctx, written, from, until); err != nil {
+			return from, err
 		}
 	}
 	return to, nil
@@ -108,8 +113,8 @@ func (b *Backfill) noteAnnotations(r *pastRule, result rangeResult) {
 	}
 }
 
-// rule evaluates a rule over a window and writes the results.
-func (b *Backfill) rule(ctx context.Context, r *pastRule, from, until int64) error {
+// rule evaluates a rule over a window and writes the results, which it adds to written.
+func (b *Backfill) rule(ctx context.Context, r *pastRule, written resultCounts, from, until int64) error {
 	g := r.group
 	steps := g.steps(from, until)
 	if steps == 0 {
@@ -144,6 +149,7 @@ func (b *Backfill) rule(ctx context.Context, r *pastRule, from, until int64) err
 	if err != nil {
 		return err
 	}
+	written.add(r, all)
 	b.opts.Progress(steps)
 
 	if expired && r.reader != nil {

@@ -9,4 +9,5 @@
 // results of earlier windows. It does not find what the rule itself or later rules write within the window: see inOrder.
 //
 // Stored results look complete for ever, so a result that may lack samples ends the backfill before it is written.
+// A backfill removes nothing, so after each window it looks for earlier results that the rules no longer yield.
 package backfill
