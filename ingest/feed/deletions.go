@@ -19,8 +19,8 @@ const DeletionsName = "deleted"
 
 const (
 	deletionsVersion = 1
-	// keepDeletions is how long a reader may be away and still learn of all deletions.
-	keepDeletions = 30 * 24 * time.Hour
+	// KeepDeletions is how long a reader may be away and still learn of all deletions.
+	KeepDeletions = 30 * 24 * time.Hour
 	// maxDeletions is how many are kept at most.
 	maxDeletions = 10_000
 )
@@ -107,7 +107,7 @@ func (s *Deletions) Forgotten() Forgotten {
 	if len(recent) == 0 {
 		return Forgotten{}
 	}
-	f := Forgotten{Through: s.list.Last - uint64(len(recent)), Before: recent[len(recent)-1].At - keepDeletions.Milliseconds()}
+	f := Forgotten{Through: s.list.Last - uint64(len(recent)), Before: recent[len(recent)-1].At - KeepDeletions.Milliseconds()}
 	if len(recent) == maxDeletions {
 		f.Before = recent[0].At + 1
 	}
@@ -205,7 +205,7 @@ func (s *Deletions) Apply(command []byte) []byte {
 	s.list.Version = deletionsVersion
 	s.list.Last++
 	recent := append(s.list.Recent, c)
-	for len(recent) > maxDeletions || c.At-recent[0].At > keepDeletions.Milliseconds() { // Numbers follow from the place in the list.
+	for len(recent) > maxDeletions || c.At-recent[0].At > KeepDeletions.Milliseconds() { // Numbers follow from the place in the list.
 		recent = recent[1:]
 	}
 	s.list.Recent = recent

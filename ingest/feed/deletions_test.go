@@ -40,7 +40,7 @@ func TestGoldenDeletions(t *testing.T) {
 	require.Equal(t, uint64(2), last)
 	require.True(t, all)
 
-	add(keepDeletions+time.Minute, "c")
+	add(KeepDeletions+time.Minute, "c")
 	for since, want := range map[uint64][]string{0: {"b", "c"}, 1: {"b", "c"}, 2: {"c"}, 3: nil} {
 		list, _, all := names(since)
 		require.Equal(t, want, list)

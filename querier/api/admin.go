@@ -54,6 +54,9 @@ func (a *API) deleteSeries(r request) (response, error) {
 	if err != nil {
 		return response{}, err
 	}
+	if maxt < mint {
+		return response{}, badParam("end", errors.New("end timestamp must not be before start time"))
+	}
 	// All selectors are parsed before anything is deleted.
 	sets, err := a.selectors(r)
 	if err != nil {

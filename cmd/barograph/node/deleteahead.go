@@ -7,6 +7,8 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/barograph-db/barograph/cluster/durable"
+	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/querier/api"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/coverage"
@@ -21,8 +23,33 @@ const deletionTolerance = 5 * time.Second
 // request, so that they spare later writes however late they learn of it.
 func (s *stack) deletesOnlyThePast() bool {
 	hasBackups := s.file.Load().Backup() != nil || s.states.backup.Cursor().Number > 0
-	hasStandbys := s.source != nil && len(s.source.Standbys()) > 0
+	hasStandbys := s.source != nil && len(s.source.Standbys()) > 0 || s.hadStandbyWithin(feed.KeepDeletions)
 	return s.member != nil || s.follows || hasBackups || hasStandbys
+}
+
+// hadStandbyFile was last written, to the day, when a standby last read from a standalone node. A standby that is away, or has not
+// polled since a restart, will still repeat the node's deletions.
+const hadStandbyFile = "had-standby"
+
+func (s *stack) hadStandbyPath() string {
+	return s.cfg.disk.PathJoin(s.cfg.Storage.Path, hadStandbyFile)
+}
+
+func (s *stack) hadStandbyWithin(d time.Duration) bool {
+	info, err := s.cfg.disk.Stat(s.hadStandbyPath())
+	return err == nil && time.Since(info.ModTime()) < d
+}
+
+// recordStandby keeps hadStandbyFile up to date.
+func (s *stack) recordStandby() {
+	s.recordingStandby.Lock()
+	defer s.recordingStandby.Unlock()
+	if s.member != nil || s.hadStandbyWithin(24*time.Hour) {
+		return
+	}
+	if err := durable.Replace(s.cfg.disk, s.hadStandbyPath(), nil); err != nil { // A full disk must not stop the standby.
+		s.logger.Debug("Could not record that this node has a standby; its next request tries again", "err", err)
+	}
 }
 
 // checkAhead returns an error if a deletion that begins now will leave samples of its time range, or if that can't be told.

@@ -21,7 +21,7 @@ import (
 // list lacks, add it here.
 var rareFiles = []string{
 	"build/Nd-N-N-N.sst", "build/Nh-N-N-N.sst", "build/Nm-N-N-N.sst", "had-rules", "had-rules.new", "had-users", "had-users.new", "new-data", "new-data.new",
-	"build/marker-clock-gap", "build/marker-clock-gap.new", "build/marker-size-reached", "build/marker-size-reached.new",
+	"had-standby", "had-standby.new", "build/marker-clock-gap", "build/marker-clock-gap.new", "build/marker-size-reached", "build/marker-size-reached.new",
 	"alarms", "alarms.new", "alertmanager-config", "alertmanager-config.new", "clock-jump", "clock-jump.new", "disk-probe", "writes",
 	"acknowledged-raw-N-N", "acknowledged-raw-N-N.new", "rescue", "rescue.new", "snapshots/TIME-RANDOM/rescued", "snapshots/TIME-RANDOM/rescued.new",
 	"latest-loss", "latest-loss.new", "samples-lost", "samples-lost.new", "unsynced", "unsynced.new",

@@ -99,6 +99,7 @@ func (d *dataDirs) busyStandaloneNode() {
 	n.cfg.Storage.Retention.Raw = 0
 	d.leave("build/raw-1-1-1.sst", "build/1.chunks", "wal/0000000000000099.checkpoint.tmp", "retention.new")
 	require.NoError(d.t, durable.Replace(n.mem, d.pathOf("new-data"), nil)) // Only release 0.4.0 writes it.
+	require.NoError(d.t, durable.Replace(n.mem, d.pathOf(hadStandbyFile), nil))
 }
 
 // standaloneNodeWithLoss keeps the samples in its store, so the answers are whole once the loss is acknowledged.

@@ -65,6 +65,7 @@ var dataDirStates = map[string]dataDirState{
 			always(damageOutcome{problem: "retention-recorded", log: "Could not read the recorded retention"}),
 		{pattern: "new-data"},
 		fileCase{pattern: "node-id", change: changeDigitAfter("ba7")}.always(refuses("node-id")),
+		{pattern: "had-standby"},
 		{pattern: "had-users"},
 		fileCase{pattern: "scopes"}.whenCorrupt(refuses("/scopes")),
 		{

@@ -40,6 +40,8 @@ func (m *simulation) putAhead(n *simNode) time.Time {
 	return now.Add(time.Minute)
 }
 
+var samplesOfSome = "/api/v1/query?query=" + url.QueryEscape("sum(count_over_time(some[2h] offset -1h))")
+
 // requireSamplesOfEach checks how many samples each of the series has, including those that are ahead of the clock.
 func (m *simulation) requireSamplesOfEach(n *simNode, samples int) {
 	m.t.Helper()
@@ -47,7 +49,7 @@ func (m *simulation) requireSamplesOfEach(n *simNode, samples int) {
 	if samples > 0 {
 		want = fmt.Sprintf(`,"%d"]}]`, samples*someSeries)
 	}
-	require.Contains(m.t, m.bodyOf(n, "/api/v1/query?query="+url.QueryEscape("sum(count_over_time(some[2h] offset -1h))")), want)
+	require.Contains(m.t, m.bodyOf(n, samplesOfSome), want)
 }
 
 func (m *simulation) requireFailedDeletion(n *simNode, form string, status int, text string) {
@@ -83,6 +85,7 @@ func (m *simulation) deleteAheadAlone() {
 	n := m.standaloneNode()
 	m.startServing(n)
 	m.putAhead(n)
+	m.requireFailedDeletion(n, "match[]=some&start=2&end=1", http.StatusBadRequest, "must not be before start")
 	m.admin(n, "delete_series?match[]=some")
 	m.requireSamplesOfEach(n, 0)
 }
@@ -120,6 +123,17 @@ func (m *simulation) deleteAheadWithStandby() {
 	m.deleteTwice(primary, newest)
 	time.Sleep(overAPoll)
 	m.requireSamplesOfEach(standby, 0)
+
+	// A restarted primary remembers a standby that is away.
+	newest = m.putAhead(primary)
+	time.Sleep(overAPoll)
+	m.stop(standby)
+	m.stop(primary)
+	m.startServing(primary)
+	m.deleteTwice(primary, newest)
+	m.startServing(standby)
+	time.Sleep(overAPoll)
+	m.requireSamplesOfEach(standby, 0)
 }
 
 func (m *simulation) deleteAheadInCluster() {
@@ -138,6 +152,7 @@ func (m *simulation) deleteAheadWithoutShards() {
 	time.Sleep(10 * time.Second) // The others may have to elect a leader.
 	m.requireFailedDeletion(m.nodes[0], "match[]=some", http.StatusServiceUnavailable, "the search for them has failed")
 
+	// No other replica can answer until the node has caught up with Raft.
 	m.startReady()
-	m.requireSamplesOfEach(m.nodes[0], 2)
+	m.awaitBody(m.nodes[0], samplesOfSome, fmt.Sprintf(`,"%d"]}]`, 2*someSeries))
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -81,6 +82,8 @@ type stack struct {
 	remoteWrite *sender.Manager
 	erase       eraser       // deletes samples on all nodes
 	deleting    atomic.Int64 // counts the deletions that this node has begun, and has yet to record
+
+	recordingStandby sync.Mutex // held while hadStandbyFile is written
 
 	routes     []route
 	background []func(context.Context) error // runs until the last write has its response

@@ -58,8 +58,8 @@ func (s *stack) replicationRoute() route {
 			return engine.Exemplars(coverage.Begin(ctx, coverage.Query), mint, maxt, []*labels.Matcher{})
 		},
 		Groups: s.readGroups, ClusterID: s.clusterID, TooOld: s.monitor.NoteOldPeer,
-		ForOtherSite: forOtherSite,
-		Retention:    s.retention.Raw, Logger: s.logger,
+		Followed: s.recordStandby, ForOtherSite: forOtherSite,
+		Retention: s.retention.Raw, Logger: s.logger,
 	})
 	if !s.duties.Mirrors {
 		s.source = changes

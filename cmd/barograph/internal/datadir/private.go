@@ -14,8 +14,8 @@ import (
 // ownEntries are the patterns of the files and folders that a node creates in its directory, as docs/reference/storage.md lists them.
 var ownEntries = strings.Fields(`
 	LOCK acknowledged-* active-queries addresses alarms alertmanager-config build catalog clock-jump coverage deletions disk-probe
-	doubts.json fill.json generation ha-elections had-rules had-users horizon latest-loss membership new-data newcomer node-id outbox placement
-	pushed-groups raft recover repair.json rescue retention role.json rules rules.gone samples-lost scopes sent snapshot.json snapshots
+	doubts.json fill.json generation ha-elections had-rules had-standby had-users horizon latest-loss membership new-data newcomer node-id outbox
+	placement pushed-groups raft recover repair.json rescue retention role.json rules rules.gone samples-lost scopes sent snapshot.json snapshots
 	spread.json stamps store unsynced version wal wal-end writes
 `)
 

@@ -37,7 +37,7 @@ const RecoveredHeader = "Barograph-Recovered"
 // MissedDeletionsHeader comes with changes that lack some deletions. See feed.Report.MissesDeletions.
 const MissedDeletionsHeader = "Barograph-Missed-Deletions"
 
-// Options of a Source. All functions but ForOtherSite are needed.
+// Options of a Source. All functions but Followed and ForOtherSite are needed.
 type Options struct {
 	// Region is the name of this region.
 	Region   string
@@ -55,6 +55,8 @@ type Options struct {
 	Retention func() time.Duration
 	// TooOld is called with the description of a standby that is refused because of its release.
 	TooOld func(peer string)
+	// Followed is called before a request of a standby is served. It may be nil.
+	Followed func()
 	// ForOtherSite adapts the alerting records of a catalog for the other active site. It is nil unless this one is active too.
 	ForOtherSite func(alerting map[string][]byte)
 
@@ -102,6 +104,9 @@ func (s *Source) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		s.opts.TooOld(fmt.Sprintf("the standby %q", standby.Name))
 		http.Error(w, "this standby "+protocol.TooOld, http.StatusBadRequest)
 		return
+	}
+	if s.opts.Followed != nil {
+		s.opts.Followed()
 	}
 	select {
 	case s.turns <- struct{}{}:
