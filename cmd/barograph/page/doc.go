@@ -16,4 +16,7 @@
 //	src/ui       shared components: cards, controls, badges and icons
 //	src/pages.ts the list of pages; one folder for each subject
 //	browser      tests in Chromium, Firefox and WebKit, a separate module
+//
+// A view reads with useAsk, and shows the result within Loaded, which tells a current answer from one that is missing, outdated,
+// incomplete or denied. It changes things with useAction or ActionButton, which run a task once and always show its outcome.
 package page

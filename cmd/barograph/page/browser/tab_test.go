@@ -109,7 +109,8 @@ func newTab(t *testing.T, width int64) *tab {
 	if *latency > 0 {
 		w.delayResponses(*latency)
 	}
-	w.countRequests() // This comes second, so that a delayed response counts as pending.
+	w.injectFaults()
+	w.countRequests() // This comes last, so that a delayed response counts as pending.
 	messages := chromedp.Console(ctx)
 	go w.hear(func(yield func(chromedp.ConsoleMessage) bool) {
 		for m, err := range messages {

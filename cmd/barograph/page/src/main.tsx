@@ -3,6 +3,7 @@ import './app/style.css'
 import './ui/ui.css'
 import { render } from 'preact'
 import { useEffect } from 'preact/hooks'
+import { Outcomes } from './app/action'
 import { escapeRendered, escape as escapeText } from './app/escape'
 import { Header } from './app/header'
 import { followLinks, go, usePlace } from './app/place'
@@ -32,6 +33,7 @@ function App() {
         <h1 class="unseen">{page?.title ?? 'Not found'}</h1>
         {page && may(page.needs) ? <page.show key={page.title} /> : <Unavailable page={page} />}
       </main>
+      <Outcomes />
     </>
   )
 }

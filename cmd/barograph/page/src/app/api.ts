@@ -1,16 +1,14 @@
-import { useLayoutEffect, useRef, useState } from 'preact/hooks'
-
-/** Params of a request. An array stands for a parameter that is there several times. */
+/** Params of a request. An array stands for a parameter that is repeated. */
 export type Params = Record<string, string | number | boolean | string[] | undefined>
 
-/** Answer is what the API says, with what it remarks on. */
+/** Answer is the data of a response, with its annotations. */
 export interface Answer<T> {
   data: T
   warnings: string[]
   infos: string[]
 }
 
-/** Refusal is an error that the node answers with; kind is Prometheus' errorType. */
+/** Refusal is an error that the node responds with; kind is Prometheus' errorType. */
 export class Refusal extends Error {
   constructor(
     readonly kind: string,
@@ -22,38 +20,30 @@ export class Refusal extends Error {
 }
 
 function refusal(kind: string, reason: string, status: number): Refusal {
-  if (status === 401) return new Refusal(kind, 'You are not signed in, or your credentials are no longer valid. Reload the page to sign in.', status)
-  return new Refusal(kind, status === 403 ? 'Permission denied: ' + reason : reason, status)
+  if (status === 401) {
+    return new Refusal(kind, 'You are not signed in, or your credentials are no longer valid. Reload the page to sign in.', status)
+  }
+  return new Refusal(kind, status === 403 ? `Permission denied: ${reason}` : reason, status)
 }
 
-/** Silence means that no node answers at the page's address. */
-export class Silence extends Error {}
+/** isDenied reports whether a request has failed because the user may not make it. */
+export const isDenied = (error?: Error): boolean => error instanceof Refusal && (error.status === 401 || error.status === 403)
 
-const silent = 'The node is not responding.'
-
-// It is a text: an Error that is made while the page loads has the browser read the whole script once more, for its trace.
-const tooLate = 'too late'
-// A machine that is off refuses no connection, and a browser would wait for minutes.
-const patience = 15_000
-// A busy node may take longer for a long list. It is waited for where no older answer stands in, and once the answer has begun.
-const morePatience = 60_000
-
-/** giveUp ends a question whose answer comes too late. The caller says when the answer begins, and when all is over. */
-export function giveUp(control: AbortController, first: boolean): { begun: () => void; over: () => void } {
-  let timer = setTimeout(() => control.abort(tooLate), first ? morePatience : patience)
-  return {
-    begun: () => {
-      clearTimeout(timer)
-      timer = setTimeout(() => control.abort(tooLate), morePatience)
-    },
-    over: () => clearTimeout(timer),
+/** NoResponse means that no node responds at the page's address. */
+export class NoResponse extends Error {
+  constructor(message = 'The node is not responding.') {
+    super(message)
   }
 }
 
-// Proxies often refuse longer addresses; queries may be asked by POST.
-const longestAddress = 4000
+/** requestHeaders are sent with every request to the node. */
+export const requestHeaders = new Headers()
 
-function form(params: Params): URLSearchParams {
+// Proxies often refuse longer addresses, so these paths then get a POST.
+const longestAddress = 4000
+const readByPost = /^api\/v1\/(query|query_range|query_exemplars|series|labels|parse_query|format_query|status\/empty)$/
+
+function encode(params: Params): URLSearchParams {
   const all = new URLSearchParams()
   for (const [name, value] of Object.entries(params)) {
     if (Array.isArray(value)) for (const v of value) all.append(name, v)
@@ -62,86 +52,79 @@ function form(params: Params): URLSearchParams {
   return all
 }
 
-/** requestHeaders are sent with every request to the node. */
-export const requestHeaders = new Headers()
+interface AskOptions {
+  signal?: AbortSignal
+  /** It is called when the response begins to arrive. */
+  begun?: () => void
+}
 
-/** ask asks the node. The path is relative, as api/v1/query is. With post the request may change something. */
-export async function ask<T>(path: string, params: Params = {}, options: { signal?: AbortSignal; post?: boolean; begun?: () => void } = {}): Promise<Answer<T>> {
+/** ask reads from the node. The path is relative, as api/v1/query is. */
+export function ask<T>(path: string, params: Params = {}, { signal, begun }: AskOptions = {}): Promise<Answer<T>> {
   // The page shows warnings, so a region that is down need not hide the others.
-  const query = form(params.region ? { partial_response: true, ...params } : params).toString()
-  const long = query.length > longestAddress && /^api\/v1\/(query|query_range|query_exemplars|series|labels|parse_query|format_query|status\/empty)$/.test(path)
-  const init: RequestInit = { signal: options.signal, headers: requestHeaders }
-  if (options.post || long) Object.assign(init, { method: 'POST', body: new URLSearchParams(query) })
+  const form = encode(params.region ? { partial_response: true, ...params } : params)
+  const query = form.toString()
+  if (query.length > longestAddress && readByPost.test(path)) {
+    return request(path, { method: 'POST', body: form, headers: requestHeaders, signal }, begun)
+  }
+  return request(query ? `${path}?${query}` : path, { headers: requestHeaders, signal }, begun)
+}
+
+// A test notification and its end may each take half a minute.
+const changeTimeout = 70_000
+
+/** change sends a request that changes something, with a form or a JSON body. Components call it through useAction. */
+export async function change<T>(method: 'POST' | 'DELETE', path: string, body: { form?: Params; json?: unknown } = {}): Promise<T> {
+  const headers = new Headers(requestHeaders)
+  if (body.json !== undefined) headers.set('Content-Type', 'application/json')
+  const init = { method, headers, body: body.form ? encode(body.form) : JSON.stringify(body.json) }
+  try {
+    return (await request<T>(path, { ...init, signal: AbortSignal.timeout(changeTimeout) })).data
+  } catch (e) {
+    if (e instanceof Refusal) throw e
+    throw new NoResponse('The node did not respond, so it is unknown whether this has taken effect.')
+  }
+}
+
+async function request<T>(address: string, init: RequestInit, begun?: () => void): Promise<Answer<T>> {
   let response: Response
+  let text: string
   try {
     // Relative addresses are refused where the page's own has a user and a password.
-    response = await fetch(new URL(path + (init.method || !query ? '' : '?' + query), location.origin + location.pathname), init)
+    response = await fetch(new URL(address, location.origin + location.pathname), init)
+    begun?.()
+    text = await response.text()
   } catch (e) {
-    if (options.signal?.aborted) throw e
-    throw new Silence(silent)
+    throw init.signal?.aborted ? e : new NoResponse()
   }
-  options.begun?.()
-  const text = await response.text()
-  // So a proxy answers whose node is away.
-  if ([502, 503, 504].includes(response.status) && !/^([{"]|Barograph )/.test(text)) throw new Silence(silent)
-  let answer: { status?: string; data?: T; error?: string; errorType?: string; warnings?: string[]; infos?: string[] } = {}
+  if (isFromProxy(response, text)) throw new NoResponse()
+  return decode(address, response, text)
+}
+
+/** isFromProxy recognizes the response of a proxy whose node is down. The node's own errors are JSON, or text with its security policy. */
+function isFromProxy({ status, headers }: Response, text: string): boolean {
+  const isOwnText = headers.has('Content-Security-Policy') && !!headers.get('Content-Type')?.startsWith('text/plain')
+  return [502, 503, 504].includes(status) && !isOwnText && !/^([{"]|Barograph )/.test(text)
+}
+
+interface Envelope<T> extends Partial<Answer<T>> {
+  status?: string
+  error?: string
+  errorType?: string
+}
+
+function decode<T>(address: string, response: Response, text: string): Answer<T> {
+  const bareStatus = response.statusText || `The node responded with status ${response.status}.`
+  let body: Envelope<T> = {}
   try {
-    if (text) answer = JSON.parse(text)
+    if (text) body = JSON.parse(text)
   } catch {
-    // A proxy, or a node that starts, answers with text.
-    throw refusal('text', text.slice(0, 300).trim() || response.statusText, response.status)
+    // A proxy, a node that starts, and the Pushgateway's API respond with text.
+    throw refusal('text', text.slice(0, 300).trim() || bareStatus, response.status)
   }
-  if (path.startsWith('api/v2/')) answer = response.ok ? { data: answer as T } : { error: typeof answer === 'string' ? answer : answer.error } // It has no envelope.
-  if (!response.ok || answer.status === 'error') throw refusal(answer.errorType ?? '', answer.error ?? response.statusText, response.status)
-  return { data: answer.data as T, warnings: answer.warnings ?? [], infos: answer.infos ?? [] }
-}
 
-/** Asked is the state of a question. While it is asked again, the last answer stays. */
-export interface Asked<T> extends Partial<Answer<T>> {
-  error?: Error
-  loading: boolean
-  /** again asks at once. */
-  again: () => void
-}
+  // Alertmanager's API has no envelope.
+  if (address.startsWith('api/v2/')) body = response.ok ? { data: body as T } : { error: typeof body === 'string' ? body : body.error }
 
-/** useAsk asks when a part of the page is shown, when the question changes, and then every so many milliseconds while somebody can see it. No path is no question. */
-export function useAsk<T>(path: string | undefined, params: Params = {}, every = 0): Asked<T> {
-  const [state, set] = useState<Omit<Asked<T>, 'again'>>({ loading: path !== undefined })
-  const again = useRef(() => {})
-  const question = JSON.stringify([path, params])
-  // Before it is painted, since that may take a while.
-  useLayoutEffect(() => {
-    if (path === undefined) return set({ loading: false })
-    let timer = 0
-    let control: AbortController | undefined
-    let first = true
-    const run = async () => {
-      clearTimeout(timer)
-      control?.abort()
-      const mine = (control = new AbortController())
-      const late = every ? giveUp(mine, first) : undefined
-      set((s) => ({ ...s, loading: true }))
-      try {
-        const answer = await ask<T>(path, params, { signal: mine.signal, begun: late?.begun })
-        set({ ...answer, loading: false })
-        first = false
-      } catch (e) {
-        if (mine.signal.aborted && mine.signal.reason !== tooLate) return
-        set((s) => ({ ...s, error: e === tooLate ? new Silence(silent) : (e as Error), loading: false }))
-      } finally {
-        late?.over()
-      }
-      if (every && mine === control) timer = window.setTimeout(() => document.hidden || run(), every)
-    }
-    const seen = () => every && !document.hidden && run()
-    again.current = run
-    run()
-    document.addEventListener('visibilitychange', seen)
-    return () => {
-      document.removeEventListener('visibilitychange', seen)
-      clearTimeout(timer)
-      control?.abort()
-    }
-  }, [question, every])
-  return { ...state, again: () => again.current() }
+  if (!response.ok || body.status === 'error') throw refusal(body.errorType ?? '', body.error ?? bareStatus, response.status)
+  return { data: body.data as T, warnings: body.warnings ?? [], infos: body.infos ?? [] }
 }

@@ -1,20 +1,46 @@
 import type { ComponentChildren } from 'preact'
 import { useLayoutEffect, useRef } from 'preact/hooks'
-import { Loading } from '../ui/card'
-import type { Asked } from './api'
+import { Certainty, Loading } from '../ui/card'
+import { isDenied } from './api'
+import type { Asked } from './asked'
+import { useSetting, utc } from './settings'
+import { showTime } from './time'
 
-/** Loaded shows an answer once it is there. A refusal is shown above the last answer, which stays. */
+/**
+ * Loaded shows the answer to a request once it is there, or why it is not. If a repeat has failed, the last answer stays, marked as
+ * outdated. An EmptyState in it claims that there is nothing only if the answer is current and complete.
+ */
 export function Loaded<T>({ asked, children }: { asked: Asked<T>; children: (data: T) => ComponentChildren }) {
+  const { last, error, warnings, infos, loading } = asked
+  const certainty = error ? 'outdated' : warnings?.length ? 'incomplete' : 'certain'
   return (
     <>
-      {asked.error && (
-        <p role="alert" class="notice bad">
-          {asked.error.message}
-        </p>
-      )}
-      <Remarks warnings={asked.warnings} infos={asked.infos} />
-      {asked.data === undefined ? asked.loading && <Loading /> : children(asked.data)}
+      <Failure error={error} outdatedSince={last === undefined ? undefined : asked.at} />
+      <Remarks warnings={warnings} infos={infos} />
+      <Certainty value={certainty}>{last === undefined ? loading && !error && <Loading /> : children(last)}</Certainty>
     </>
+  )
+}
+
+interface FailureProps {
+  error?: Error
+  /** The time of an earlier answer that is still shown. */
+  outdatedSince?: number
+}
+
+/** Failure says why a request has no current answer, if it has failed. */
+export function Failure({ error, outdatedSince }: FailureProps) {
+  useSetting(utc)
+  if (!error) return null
+  const state = isDenied(error)
+    ? 'Not allowed.'
+    : outdatedSince === undefined
+      ? 'Not loaded.'
+      : `Outdated since ${showTime(outdatedSince)}.`
+  return (
+    <p role="alert" class="notice bad">
+      <b>{state}</b> {error.message}
+    </p>
   )
 }
 
@@ -42,7 +68,16 @@ export function Search({ value, onChange, label }: { value: string; onChange: (v
   useLayoutEffect(() => {
     const key = (e: KeyboardEvent) => {
       const at = e.target as HTMLElement
-      if (e.key !== '/' || e.ctrlKey || e.metaKey || e.altKey || at.shadowRoot || at.isContentEditable || /^(INPUT|TEXTAREA|SELECT)$/.test(at.tagName)) return
+      if (
+        e.key !== '/' ||
+        e.ctrlKey ||
+        e.metaKey ||
+        e.altKey ||
+        at.shadowRoot ||
+        at.isContentEditable ||
+        /^(INPUT|TEXTAREA|SELECT)$/.test(at.tagName)
+      )
+        return
       e.preventDefault()
       field.current?.focus() // Unlike select it scrolls there.
       field.current?.select()
@@ -56,7 +91,7 @@ export function Search({ value, onChange, label }: { value: string; onChange: (v
       type="search"
       class="search"
       aria-label={label}
-      placeholder={matchMedia('(max-width: 600px)').matches ? label : label + ' (press /)'}
+      placeholder={matchMedia('(max-width: 600px)').matches ? label : `${label} (press /)`}
       value={value}
       autocomplete="off"
       spellcheck={false}

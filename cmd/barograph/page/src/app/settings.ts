@@ -1,52 +1,32 @@
-import { useEffect, useState } from 'preact/hooks'
+import { Store, useStore } from './store'
 
-/** Setting is a choice that this browser remembers, shared by all parts of the page. */
-export class Setting<T> {
-  private value: T
-  private readers = new Set<(v: T) => void>()
+/** Setting is a choice that this browser remembers. Without storage, or with something else in it, it lasts until the page is closed. */
+export class Setting<T> extends Store<T> {
+  private key: string
 
-  constructor(
-    private name: string,
-    first: T,
-  ) {
-    this.value = first
+  constructor(name: string, first: T) {
+    super(first)
+    this.key = `barograph.${name}`
     try {
-      const kept = localStorage.getItem('barograph.' + name)
-      if (kept !== null) this.value = JSON.parse(kept)
+      const saved = localStorage.getItem(this.key)
+      if (saved !== null) super.set(JSON.parse(saved))
     } catch {
-      // Without storage, or with something else in it, the choice lasts until the page is closed.
+      // The first value stays.
     }
   }
 
-  get(): T {
-    return this.value
-  }
-
-  set(v: T) {
-    this.value = v
+  override set(value: T) {
     try {
-      localStorage.setItem('barograph.' + this.name, JSON.stringify(v))
+      localStorage.setItem(this.key, JSON.stringify(value))
     } catch {
-      // As above.
+      // The value is only kept in memory.
     }
-    for (const tell of this.readers) tell(v)
-  }
-
-  listen(tell: (v: T) => void): () => void {
-    this.readers.add(tell)
-    return () => void this.readers.delete(tell)
+    super.set(value)
   }
 }
 
-/** useSetting is the setting's value; the part of the page is drawn again when it changes. */
-export function useSetting<T>(s: Setting<T>): T {
-  const [value, set] = useState(() => s.get())
-  useEffect(() => {
-    set(() => s.get())
-    return s.listen((v) => set(() => v))
-  }, [s])
-  return value
-}
+/** useSetting returns the value of a setting, and renders the component again when it changes. */
+export const useSetting = <T>(setting: Setting<T>): T => useStore(setting)
 
 /** utc shows times in UTC rather than in the browser's time zone. */
 export const utc = new Setting('utc', false)

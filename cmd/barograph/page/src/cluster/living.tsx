@@ -1,5 +1,5 @@
 import { useEffect } from 'preact/hooks'
-import { type Asked, useAsk } from '../app/api'
+import { type Asked, useAsk } from '../app/asked'
 import { usePlace } from '../app/place'
 import { ifAllowed } from '../app/user'
 import { type Nodes, pageOf } from './nodes'

@@ -1,5 +1,5 @@
 import type { ComponentChildren } from 'preact'
-import { useAsk } from '../app/api'
+import { useAsk } from '../app/asked'
 import { Loaded } from '../app/parts'
 import { hrefTo } from '../app/place'
 import { useSetting, utc } from '../app/settings'

@@ -1,4 +1,4 @@
-import { useAsk } from '../app/api'
+import { useAsk } from '../app/asked'
 import { usePlace } from '../app/place'
 import './dashboards.css'
 import { List, type Listing } from './list'

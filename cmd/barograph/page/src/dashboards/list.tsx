@@ -1,4 +1,4 @@
-import type { Asked } from '../app/api'
+import type { Asked } from '../app/asked'
 import { Loaded, Search } from '../app/parts'
 import { go, hrefTo } from '../app/place'
 import { may } from '../app/user'

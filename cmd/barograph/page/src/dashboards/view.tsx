@@ -1,5 +1,6 @@
 import { useCallback, useEffect, useMemo, useState } from 'preact/hooks'
-import { type Asked, Refusal, useAsk } from '../app/api'
+import { Refusal } from '../app/api'
+import { type Asked, useAsk } from '../app/asked'
 import { escape as escapeText } from '../app/escape'
 import { go, hrefTo } from '../app/place'
 import { TimePicker } from '../time/picker'

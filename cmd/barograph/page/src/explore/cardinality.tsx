@@ -1,5 +1,5 @@
 import { useEffect, useMemo, useState } from 'preact/hooks'
-import { useAsk } from '../app/api'
+import { useAsk } from '../app/asked'
 import { Loaded } from '../app/parts'
 import { go, hrefTo, usePlace } from '../app/place'
 import { Card, EmptyState, Stat } from '../ui/card'

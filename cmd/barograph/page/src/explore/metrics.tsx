@@ -1,5 +1,5 @@
 import { useEffect, useMemo } from 'preact/hooks'
-import { useAsk } from '../app/api'
+import { useAsk } from '../app/asked'
 import { useSearch } from '../app/narrow'
 import { Loaded, Search } from '../app/parts'
 import { hrefTo } from '../app/place'

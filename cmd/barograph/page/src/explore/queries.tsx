@@ -1,5 +1,6 @@
 import { useCallback, useMemo, useState } from 'preact/hooks'
-import { ask, Refusal, useAsk } from '../app/api'
+import { change, Refusal } from '../app/api'
+import { useAsk } from '../app/asked'
 import { Loaded } from '../app/parts'
 import { hrefTo } from '../app/place'
 import { type Column, Rows } from '../app/rows'
@@ -73,7 +74,7 @@ function RunningQueries() {
   const end = async (id: string) => {
     setError('')
     try {
-      await ask('api/v1/admin/queries/end', { id }, { post: true })
+      await change('POST', 'api/v1/admin/queries/end', { form: { id } })
     } catch (e) {
       // What is over need not be ended.
       if (!(e instanceof Refusal && e.status === 404)) setError((e as Error).message)

@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks'
-import { useAsk } from '../app/api'
+import { useAsk } from '../app/asked'
 import { Loaded, Search } from '../app/parts'
 import { Snippet } from '../status/snippet'
 import { shortTime } from '../time/times'

@@ -1,6 +1,6 @@
 import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'
-import { type Asked, useAsk } from '../app/api'
+import { type Asked, useAsk } from '../app/asked'
 import { Loaded } from '../app/parts'
 import { hrefTo } from '../app/place'
 import { Setting } from '../app/settings'

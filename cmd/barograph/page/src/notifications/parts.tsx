@@ -1,5 +1,5 @@
 import { useMemo, useState } from 'preact/hooks'
-import { useAsk } from '../app/api'
+import { useAsk } from '../app/asked'
 import { type Column, type Row, Rows } from '../app/rows'
 import { ago, showSpan, showTime } from '../app/time'
 import { ifAllowed, user } from '../app/user'

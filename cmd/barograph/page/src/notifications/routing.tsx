@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks'
-import { useAsk } from '../app/api'
+import { useAsk } from '../app/asked'
 import { changeLink } from '../app/narrow'
 import { Loaded } from '../app/parts'
 import { usePlace } from '../app/place'

@@ -1,5 +1,5 @@
 import { useMemo } from 'preact/hooks'
-import { useAsk } from '../app/api'
+import { useAsk } from '../app/asked'
 import { Narrow, NoMatch, type State } from '../app/narrow'
 import { Loaded } from '../app/parts'
 import { go, hrefTo, usePlace } from '../app/place'

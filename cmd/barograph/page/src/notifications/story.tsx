@@ -1,4 +1,4 @@
-import { useAsk } from '../app/api'
+import { useAsk } from '../app/asked'
 import { Loaded } from '../app/parts'
 import { hrefTo } from '../app/place'
 import { showTime } from '../app/time'

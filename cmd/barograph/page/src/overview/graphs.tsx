@@ -1,5 +1,5 @@
 import { useEffect, useMemo, useState } from 'preact/hooks'
-import { useAsk } from '../app/api'
+import { useAsk } from '../app/asked'
 import { hrefTo } from '../app/place'
 import { user } from '../app/user'
 import { Chart, type ChartLine } from '../chart/chart'

@@ -1,6 +1,7 @@
 import type { ComponentChildren } from 'preact'
 import { useEffect, useMemo, useRef } from 'preact/hooks'
-import { type Asked, type Params, useAsk } from '../app/api'
+import type { Params } from '../app/api'
+import { type Asked, useAsk } from '../app/asked'
 import { Loaded } from '../app/parts'
 import { hrefTo } from '../app/place'
 import { showSpan } from '../app/time'

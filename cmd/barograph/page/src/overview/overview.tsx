@@ -1,4 +1,4 @@
-import { useAsk } from '../app/api'
+import { useAsk } from '../app/asked'
 import { Remarks } from '../app/parts'
 import { may, user } from '../app/user'
 import { ActiveSites } from '../cluster/active'

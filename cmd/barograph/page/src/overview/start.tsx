@@ -1,4 +1,4 @@
-import { useAsk } from '../app/api'
+import { useAsk } from '../app/asked'
 import { hrefTo } from '../app/place'
 import { may, user } from '../app/user'
 import { nodeUrl, Snippet } from '../status/snippet'

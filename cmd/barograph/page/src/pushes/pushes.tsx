@@ -1,5 +1,5 @@
 import { useCallback, useMemo, useRef, useState } from 'preact/hooks'
-import { useAsk } from '../app/api'
+import { useAsk } from '../app/asked'
 import { changeLink, NoMatch, useSearch } from '../app/narrow'
 import { Loaded, Search } from '../app/parts'
 import { hrefTo, usePlace } from '../app/place'

@@ -1,4 +1,4 @@
-import { useAsk } from '../app/api'
+import { useAsk } from '../app/asked'
 import { hrefTo } from '../app/place'
 import { useSetting, utc } from '../app/settings'
 import { ago, showSpan, showTime } from '../app/time'

@@ -1,4 +1,4 @@
-import { useAsk } from '../app/api'
+import { useAsk } from '../app/asked'
 import { useSetting, utc } from '../app/settings'
 import { ago, showTime } from '../app/time'
 import { Icon } from '../ui/icon'

@@ -1,5 +1,6 @@
 import { useEffect, useMemo, useState } from 'preact/hooks'
-import { ask, useAsk } from '../app/api'
+import { ask } from '../app/api'
+import { useAsk } from '../app/asked'
 import { Loaded } from '../app/parts'
 import { bytes, count, seconds } from '../explore/amounts'
 import { Card } from '../ui/card'

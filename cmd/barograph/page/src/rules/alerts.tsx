@@ -1,5 +1,5 @@
 import { useMemo } from 'preact/hooks'
-import { useAsk } from '../app/api'
+import { useAsk } from '../app/asked'
 import { Narrow, NoMatch, sameText, type State } from '../app/narrow'
 import { Loaded } from '../app/parts'
 import { hrefTo } from '../app/place'

@@ -1,5 +1,5 @@
 import { useEffect, useMemo, useState } from 'preact/hooks'
-import { useAsk } from '../app/api'
+import { useAsk } from '../app/asked'
 import { go, hrefTo, usePlace } from '../app/place'
 import { readSpan, showSpan } from '../app/time'
 import { may, user } from '../app/user'

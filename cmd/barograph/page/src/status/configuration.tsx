@@ -1,5 +1,5 @@
 import { useMemo } from 'preact/hooks'
-import { useAsk } from '../app/api'
+import { useAsk } from '../app/asked'
 import { Loaded, Search } from '../app/parts'
 import { Card, EmptyState } from '../ui/card'
 import { found } from './found'

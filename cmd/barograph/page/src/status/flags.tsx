@@ -1,4 +1,4 @@
-import { useAsk } from '../app/api'
+import { useAsk } from '../app/asked'
 import { Loaded, Search } from '../app/parts'
 import { Card, EmptyState } from '../ui/card'
 import { Badge } from '../ui/marks'

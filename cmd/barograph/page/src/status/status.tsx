@@ -1,5 +1,6 @@
 import type { ComponentChildren } from 'preact'
-import { type Asked, Refusal, useAsk } from '../app/api'
+import { Refusal } from '../app/api'
+import { type Asked, useAsk } from '../app/asked'
 import { useSetting, utc } from '../app/settings'
 import { ago, showSpan, showTime } from '../app/time'
 import { ifAllowed, may } from '../app/user'

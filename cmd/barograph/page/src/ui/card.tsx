@@ -1,4 +1,5 @@
-import type { ComponentChildren } from 'preact'
+import { type ComponentChildren, createContext } from 'preact'
+import { useContext } from 'preact/hooks'
 import { Icon, type IconName } from './icon'
 import type { Tone } from './marks'
 
@@ -53,8 +54,24 @@ export function Stat({ label, value, tone, href, children }: StatProps) {
   )
 }
 
-/** EmptyState stands in for a list or a graph without content. Its children say what to do next. */
-export function EmptyState({ icon, title, children }: { icon: IconName; title: string; children?: ComponentChildren }) {
+/** Certainty says how far the answer that its children show can be trusted. Loaded provides it. */
+export const Certainty = createContext<'certain' | 'incomplete' | 'outdated'>('certain')
+
+interface EmptyStateProps {
+  icon: IconName
+  title: string
+  /** What to do next. */
+  children?: ComponentChildren
+}
+
+const doubts: Record<string, EmptyStateProps> = {
+  incomplete: { icon: 'alert', title: 'Nothing was found, but the answer is incomplete.' },
+  outdated: { icon: 'alert', title: 'The current state is unknown.' },
+}
+
+/** EmptyState stands in for a list or a graph without content. It makes no claim that its answer does not support. */
+export function EmptyState(claim: EmptyStateProps) {
+  const { icon, title, children } = doubts[useContext(Certainty)] ?? claim
   return (
     <div class="emptystate">
       <Icon name={icon} />
