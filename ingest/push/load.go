@@ -60,12 +60,16 @@ func (g *Gateway) refresh(ctx context.Context, e *entry) error {
 		e.listSum = lists.Checksum(list)
 	}
 
-	// A node of a cluster may have no target only because it has yet to learn it from another.
-	view := g.view.Load()
-	if err := e.SetView(view, e.Timestamp(g.now(), g.every()), view.HasTarget() || !g.clustered()); err != nil {
+	if err := e.SetView(g.view.Load(), e.Timestamp(g.now(), g.every()), g.noJob); err != nil {
 		g.opts.Logger.Warn("Pushed series can't be stored as the job that scrapes them has it", "group", e.Key, "err", err)
 	}
 	return nil
+}
+
+// noJob reports whether a view without a target means that no job scrapes the push port. A node of a cluster may have no target only
+// because it has yet to learn it from another.
+func (g *Gateway) noJob() bool {
+	return !g.clustered() || g.opts.JobIsGone != nil && g.opts.JobIsGone()
 }
 
 // readSaved decodes the list of a held group, and reads the newest samples of its series.

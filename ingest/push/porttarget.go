@@ -103,6 +103,28 @@ func (p *PortTarget) Scraped(t *job.Target) {
 	p.wake()
 }
 
+// JobIsGone reports whether the configuration lacks the job of the saved target, or has no jobs at all. Unlike a target that is
+// missing, that does not depend on service discovery. It may be called only after SetJobs.
+func (p *PortTarget) JobIsGone() bool {
+	p.mu.Lock()
+	jobs := p.mu.jobs
+	p.mu.Unlock()
+	if len(jobs) == 0 {
+		return true
+	}
+
+	saved := p.opts.Lists.Get(targetKey)
+	if saved == nil {
+		return false
+	}
+	list, err := groups.DecodeList(saved)
+	if err != nil {
+		return false
+	}
+	name := string(list.Common.Get(jobNameLabel))
+	return !slices.ContainsFunc(jobs, func(c *job.Config) bool { return c.JobName == name })
+}
+
 func (p *PortTarget) wake() {
 	select {
 	case p.woken <- struct{}{}:

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -93,6 +94,60 @@ func TestPortTargetIsSharedAndSaved(t *testing.T) {
 
 		restarted.SetJobs(nil, nil)
 		require.Equal(t, "none", restarted.env())
+	})
+}
+
+// An idle group loses the labels of a job that was removed while its node was stopped, but not those of one that has no targets yet.
+func TestJobIsRemovedDuringARestart(t *testing.T) {
+	prod, other := gatewayTarget(t, "gateway", "prod"), gatewayTarget(t, "other", "test")
+	for name, c := range map[string]struct {
+		jobs []*job.Config
+		want string
+	}{
+		"no job is left":           {want: "rows"},
+		"another job is left":      {jobs: []*job.Config{other.Config}, want: "rows"},
+		"the job has no discovery": {jobs: []*job.Config{other.Config, prod.Config}, want: `rows{env="prod"}`},
+	} {
+		for _, clustered := range []bool{false, true} {
+			t.Run(fmt.Sprint(name, ", clustered: ", clustered), func(t *testing.T) {
+				inWorld(t, Settings{Interval: 10 * time.Second}, func(w *world) {
+					scraper := w.portNode(prod.Config)
+					scraper.Scraped(prod)
+					w.after(2 * TargetInterval)
+					scraper.stop()
+					w.See(prod)
+					require.Equal(t, 200, w.push("PUT", importGroup, "rows 10\n"))
+
+					restarted := w.portNode(c.jobs...)
+					restarted.stop()
+					w.options.JobIsGone = restarted.JobIsGone
+					if clustered {
+						w.join(&ownership{})
+					} else {
+						w.restart()
+					}
+					w.See(restarted.seen)
+					w.after(time.Minute)
+					require.Equal(t, []string{c.want}, w.current())
+				})
+			})
+		}
+	}
+}
+
+// A node may load a group before it has read the saved target.
+func TestJobIsFoundToBeGoneAfterALoad(t *testing.T) {
+	inWorld(t, Settings{Interval: 10 * time.Second}, func(w *world) {
+		w.See(gatewayTarget(t, "gateway", "prod"))
+		require.Equal(t, 200, w.push("PUT", importGroup, "rows 10\n"))
+		var gone atomic.Bool
+		w.options.JobIsGone = gone.Load
+		w.join(&ownership{})
+		w.after(time.Hour)
+		require.Equal(t, []string{`rows{env="prod"}`}, w.current())
+		gone.Store(true)
+		w.after(time.Minute)
+		require.Equal(t, []string{"rows"}, w.current())
 	})
 }
 

@@ -28,10 +28,12 @@ import (
 
 // runPushes accepts pushes as a Pushgateway does: on the main port, and on a port of their own.
 func (s *stack) runPushes(c *scope) error {
+	var target *push.PortTarget // It is set before the gateway is used.
 	opts := push.Options{
 		Appender: s.appender, Intake: s.intake, Lists: s.pushFile, Gate: s.admission,
 		Select: lastSamples(s.engine), Temporary: querier.Passes, Metadata: s.engine.Metadata, Logger: s.logger, Registerer: s.registry,
 		RegexLimits: s.engine.RegexLimits(), Paused: s.pushesPaused, ListsTurns: s.gate(protocol.ListedTurns), MarkPuts: s.duties.Pairs,
+		JobIsGone: func() bool { return target.JobIsGone() },
 		AllowPartial: func(ctx context.Context) context.Context {
 			return coverage.Begin(ctx, coverage.PartialQuery)
 		},
@@ -50,7 +52,7 @@ func (s *stack) runPushes(c *scope) error {
 		return err
 	}
 	gateway.Relabel(s.relabeling())
-	target := push.NewPortTarget(push.PortTargetOptions{Lists: opts.Lists, Targets: s.jobTargets, See: gateway.See, Logger: s.logger})
+	target = push.NewPortTarget(push.PortTargetOptions{Lists: opts.Lists, Targets: s.jobTargets, See: gateway.See, Logger: s.logger})
 	target.SetJobs(s.file.Load().Jobs(), nil) // Other nodes forward pushes before the ports are open.
 	s.pushPort = push.NewPort(push.PortOptions{
 		Gateway: gateway, Target: target, Cluster: shared, NodeName: s.cfg.Name, Resolve: s.cfg.network == nil, Flags: s.cfg.Values, Started: s.started,

@@ -18,13 +18,18 @@ import (
 // series that the view can't store.
 //
 // Loaded series may be from before a change of the configuration, or from another node. They lose the labels of their target
-// only if isCertain says that this node knows the present one.
-func (g *Group) SetView(v *View, t int64, isCertain bool) error {
+// only once this node knows the present one: the view has it, or noJob reports that there is none.
+func (g *Group) SetView(v *View, t int64, noJob func() bool) error {
 	if g.view == v && !g.viewUnchecked {
 		return nil
 	}
+	isCertain := v.target != nil || noJob()
+	if g.view == v && !isCertain {
+		return nil
+	}
+
 	g.open()
-	g.viewUnchecked = false
+	g.viewUnchecked = g.viewUnchecked && !isCertain
 	hasOtherTarget := isCertain && g.recoverPushedLabels(v)
 	if g.view == v && !hasOtherTarget {
 		return nil

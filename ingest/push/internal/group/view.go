@@ -53,9 +53,6 @@ func (v *View) With(rules *relabeling.Rules) *View {
 // Rules returns the view's receive_relabel_configs, or nil.
 func (v *View) Rules() *relabeling.Rules { return v.rules }
 
-// HasTarget reports whether a job scrapes the push port.
-func (v *View) HasTarget() bool { return v.target != nil }
-
 // TargetLabels returns the labels of the view's target, which it must have.
 func (v *View) TargetLabels() labels.Labels { return v.target.Public }
 
