@@ -3,7 +3,6 @@ package push
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/prometheus/common/model"
@@ -37,7 +36,8 @@ func (g *Gateway) Overlaps() (n int, example string) {
 }
 
 // settleContests lets a loaded group repeat a series that a group of another node has too only if it has the newer push. The
-// series would otherwise alternate between their values. group.Overlaps does that for the groups of this node.
+// series would otherwise alternate between their values. group.Overlaps does that for the groups of this node. Series that
+// relabeling has merged get the newest value instead.
 func (g *Gateway) settleContests(ctx context.Context, e *entry) error {
 	switch rivals := groups.NewRivals(g.opts.Lists, e.Key); {
 	case rivals == nil:
@@ -46,23 +46,44 @@ func (g *Gateway) settleContests(ctx context.Context, e *entry) error {
 		e.contests, e.contestsRevision = e.Contests(rivals), rivals.Revision
 	}
 
-	remote := maps.Clone(e.contests)
-	maps.DeleteFunc(remote, func(other groups.Group, _ group.Contest) bool {
-		mine, _ := g.mine(other.Hash())
-		return mine
-	})
-	var report contestReport
-	pushed := map[groups.Group]int64{}
+	remote := map[groups.Group]group.Contest{}
+	for other, contest := range e.contests {
+		if mine, _ := g.mine(other.Hash()); !mine {
+			contest.Series = slices.Clip(contest.Series) // AddTwins appends to it.
+			remote[other] = contest
+		}
+	}
+	if twins := g.twins(e.Key); twins != nil {
+		e.AddTwins(remote, twins)
+	}
+
+	var example string
+	merged, pushed := g.merged(), map[groups.Group]int64{}
+	all, mergedSeries := map[series.Fingerprint]bool{}, map[series.Fingerprint]bool{}
 	for other, contest := range remote {
+		isMerged := merged != nil && (merged.Merges(e.Key) || merged.Merges(other))
+		for _, fp := range contest.Series {
+			all[fp] = true
+			if isMerged {
+				mergedSeries[fp] = true
+			}
+		}
+		example = max(example, group.DescribeOverlap(contest.Example.String(), e.Key, other))
+		if isMerged {
+			continue
+		}
+
 		var err error
 		if pushed[other], err = g.lastPush(ctx, other); err != nil {
 			return fmt.Errorf("read the time of the last push to %s: %w", other, err)
 		}
-		report.series += len(contest.Series)
-		report.example = max(report.example, group.DescribeOverlap(contest.Example.String(), e.Key, other))
 	}
 	e.Settle(remote, pushed)
+	g.reportContests(e, contestReport{series: len(all), example: example})
+	return g.takeOver(ctx, e, mergedSeries)
+}
 
+func (g *Gateway) reportContests(e *entry, report contestReport) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if report.series == 0 {
@@ -70,7 +91,6 @@ func (g *Gateway) settleContests(ctx context.Context, e *entry) error {
 	} else {
 		g.mu.contested[e] = report
 	}
-	return nil
 }
 
 // lastPush reads the time of the last accepted push to a group of another node. It returns 0 if that is not stored.

@@ -48,7 +48,7 @@
 // ends nothing before Options.Confirm has confirmed the node's groups. If another node may have changed them, a new epoch begins, in
 // which all groups are outdated until they are loaded or covered, as after a restart. So is a group whose push has missed its quorum.
 // A node replaces only a list that it has read (save.go). Groups of different owners that have the same series agree on which of
-// them repeats it (contests.go).
+// them repeats it (contests.go). If relabeling has merged it, each takes over its newest value before a repeat instead (merged.go).
 //
 // # Labels
 //
@@ -81,4 +81,6 @@
 // only for moments. The order is:
 //
 //	entry.turn or Gateway.revision, then failureTimes.turn or quotas.mu, then Gateway.mu, then any one of the others
+//
+// The lock of groups.Merged is held while lists are read and Options.Mine is called.
 package push

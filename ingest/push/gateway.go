@@ -6,6 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prometheus/prometheus/model/relabel"
+
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/push/groups"
 	"github.com/barograph-db/barograph/ingest/push/internal/group"
@@ -32,6 +34,10 @@ type Gateway struct {
 	noQuorum  atomic.Pointer[time.Time] // when tryCatchUp last gave up
 	warned    atomic.Pointer[time.Time] // see retryLogger
 
+	// receiveRules are the configurations of the view's rules.
+	receiveRules atomic.Pointer[[]*relabel.Config]
+	mergedIndex  atomic.Pointer[mergedIndex]
+
 	mu struct {
 		sync.RWMutex
 		groups map[groups.Group]*entry
@@ -54,12 +60,14 @@ func New(opts Options, s Settings) (*Gateway, error) {
 	g := &Gateway{opts: opts, batcher: batcher{appender: opts.Appender}}
 	g.groupOpts = group.Options{
 		Hasher: ingest.NewHasher(), Overlaps: group.NewOverlaps(), Lists: opts.Lists, ListsTurns: opts.ListsTurns, MarkPuts: opts.MarkPuts,
+		Twins: g.twins,
 	}
 	g.scopes.limits, g.failures.turn = opts.RegexLimits, make(turn, 1)
 	g.mu.groups, g.mu.contested = map[groups.Group]*entry{}, map[*entry]contestReport{}
 	g.agenda.at, g.agenda.woken = map[*entry]int64{}, make(chan struct{}, 1)
 	g.metrics = newMetrics(opts.Registerer, g)
 	g.view.Store(group.NewView(nil))
+	g.receiveRules.Store(new([]*relabel.Config))
 	if err := g.Set(s); err != nil {
 		return nil, err
 	}
@@ -85,8 +93,9 @@ func (g *Gateway) See(t *job.Target) {
 	g.changeView(func(old *group.View) *group.View { return group.NewView(t).With(old.Rules()) })
 }
 
-// Relabel sets receive_relabel_configs, which may be nil.
-func (g *Gateway) Relabel(rules *relabeling.Rules) {
+// Relabel sets receive_relabel_configs, which may be nil. configs are what the rules were made of.
+func (g *Gateway) Relabel(rules *relabeling.Rules, configs []*relabel.Config) {
+	g.receiveRules.Store(&configs) // The new view makes them count.
 	g.changeView(func(old *group.View) *group.View { return old.With(rules) })
 }
 

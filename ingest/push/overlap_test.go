@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -12,6 +13,7 @@ import (
 
 	. "github.com/barograph-db/barograph/ingest/push"
 	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/scrape/job"
 )
 
 // Two groups that can push the same series.
@@ -218,5 +220,102 @@ func TestGroupsOverlapAfterRelabelling(t *testing.T) {
 		}
 		require.Equal(t, "1 2 3", w.runs("rows"))
 		require.Len(t, strings.Fields(w.runs(pushTime)), 3)
+	})
+}
+
+// twoOwners restarts the gateway as one of two nodes, of which the second owns only one group. Both apply a target.
+func (w *world) twoOwners(ofSecond map[string]string, t *job.Target) (first, second *Gateway) {
+	w.options.Mine = func(hash uint64) (bool, bool) { return hash != groups.Of(ofSecond).Hash(), true }
+	w.restart()
+	synctest.Wait() // The first runs before the test changes w.Gateway.
+	opts := w.options
+	opts.Registerer, opts.Mine = nil, func(hash uint64) (bool, bool) { return hash == groups.Of(ofSecond).Hash(), true }
+	second, err := New(opts, w.settings)
+	require.NoError(w.t, err)
+	go func() { assert.NoError(w.t, second.Run(w.t.Context())) }()
+	w.See(t)
+	second.See(t)
+	return w.Gateway, second
+}
+
+func relabelingTarget(t *testing.T, rule string) *job.Target {
+	return target(t, "[{job_name: gateway, honor_labels: true, static_configs: [{targets: ['gateway:9091']}], metric_relabel_configs: ["+rule+"]}]")
+}
+
+const dropRun, firstRun, secondRun = "{action: labeldrop, regex: run}", "/metrics/job/etl/run/1", "/metrics/job/etl/run/2"
+
+var secondRunKey = map[string]string{"job": "etl", "run": "2"}
+
+// The newest push of a merged series is repeated, whichever node owns its group.
+func TestGroupsOfTwoNodesOverlapAfterRelabelling(t *testing.T) {
+	for name, c := range map[string]struct{ rule, firstPath string }{
+		"a label is dropped":      {dropRun, firstRun},
+		"a value becomes another": {"{source_labels: [run], regex: '2', target_label: run, replacement: '1'}", firstRun},
+		"push times are dropped":  {dropRun + ", {action: drop, source_labels: [__name__], regex: 'push_.*'}", firstRun},
+		"the keys differ in form": {dropRun, "/metrics/job/etl"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, Settings{Interval: 10 * time.Second}, func(w *world) {
+				first, second := w.twoOwners(secondRunKey, relabelingTarget(t, c.rule))
+				push := func(owner *Gateway, path, text string) {
+					w.Gateway = owner
+					require.Equal(t, 200, w.push("PUT", path, text))
+					w.after(45 * time.Second)
+				}
+				push(second, secondRun, "rows 1\nother 1\n")
+				push(first, c.firstPath, "rows 2\n")
+				push(second, secondRun, "rows 3\nother 1\n")
+				push(first, c.firstPath, "rows 4\n")
+				require.Equal(t, "1 2 3 4", w.runs("rows"))
+				require.True(t, w.continues("rows"))
+				require.True(t, w.continues("other"))
+				n, _ := first.Overlaps()
+				require.NotZero(t, n)
+
+				require.Equal(t, 202, w.push("DELETE", c.firstPath, ""))
+				require.True(t, w.continues("rows"))
+				require.Equal(t, "1 2 3 4", w.runs("rows"))
+				w.Gateway = second
+				require.Equal(t, 202, w.push("DELETE", secondRun, ""))
+				require.Empty(t, w.current())
+			})
+		})
+	}
+}
+
+// A reload merges groups that exist, and a repeat of the older one overtakes a push of the other.
+func TestNewerPushOutlastsARepeatOfAMergedGroup(t *testing.T) {
+	inWorld(t, Settings{Interval: 10 * time.Second}, func(w *world) {
+		first, second := w.twoOwners(secondRunKey, nil)
+		require.Equal(t, 200, w.push("PUT", firstRun, "rows 1\n"))
+		w.after(time.Second)
+		w.Gateway = second
+		require.Equal(t, 200, w.push("PUT", secondRun, "rows 2\n"))
+		first.See(relabelingTarget(t, dropRun))
+		second.See(relabelingTarget(t, dropRun))
+		w.after(time.Minute)
+		const merged = `"rows", job="etl"}`
+		require.Regexp(t, `( [0-9.]+:2){3}$`, w.show(merged))
+
+		require.Equal(t, 200, w.push("PUT", secondRun, "rows 3\n"))
+		w.mu.Lock()
+		overtaken := time.Now().UnixMilli() + 100
+		w.samples[`{__name__="rows", job="etl"}`][overtaken] = 2
+		w.samples[`{__name__="push_time_seconds", job="etl"}`][overtaken] = float64(w.begin.Unix() + 1)
+		w.mu.Unlock()
+		w.after(time.Minute)
+		require.Regexp(t, `( [0-9.]+:3){3}$`, w.show(merged))
+	})
+}
+
+// Relabeling that leaves the keys alone causes no reads.
+func TestRepeatsOfDistinctGroupsReadNothing(t *testing.T) {
+	inWorld(t, Settings{Interval: 10 * time.Second}, func(w *world) {
+		_, second := w.twoOwners(secondRunKey, relabelingTarget(t, "{action: labeldrop, regex: host}"))
+		require.Equal(t, 200, w.push("PUT", firstRun, "rows 1\n"))
+		w.Gateway = second
+		require.Equal(t, 200, w.push("PUT", secondRun, "rows 2\n"))
+		w.after(time.Minute)
+		require.Empty(t, w.takeSelects())
 	})
 }

@@ -220,6 +220,11 @@ func (g *Gateway) endGroup(e *entry, r *request) error {
 		return g.replaceList(r.ctx, e, nil)
 	}
 
+	// A series ends with its last group, and the client may just have deleted the others on other nodes.
+	if g.merged() != nil {
+		g.tryCatchUp(r.ctx)
+	}
+
 	batch := getBatch()
 	defer putBatch(batch)
 	now := g.now()

@@ -51,7 +51,7 @@ func (s *stack) runPushes(c *scope) error {
 	if err != nil {
 		return err
 	}
-	gateway.Relabel(s.relabeling())
+	gateway.Relabel(s.relabeling(), s.file.Load().ReceiveRules())
 	target = push.NewPortTarget(push.PortTargetOptions{Lists: opts.Lists, Targets: s.jobTargets, See: gateway.See, Logger: s.logger})
 	target.SetJobs(s.file.Load().Jobs(), nil) // Other nodes forward pushes before the ports are open.
 	s.pushPort = push.NewPort(push.PortOptions{
@@ -69,7 +69,7 @@ func (s *stack) runPushes(c *scope) error {
 	s.watchConfig(func(f *config.File) {
 		_ = gateway.Set(f.Barograph.Push.Settings()) // They were validated when the file was loaded.
 		s.pushPort.SetJobs(f.Jobs())
-		gateway.Relabel(s.relabeling())
+		gateway.Relabel(s.relabeling(), f.ReceiveRules())
 	})
 	s.monitor.WatchPushes(gateway)
 	s.routes = slices.Concat(s.routes, routes, pushedGroupRoutes(push.Browser{Gateway: gateway, Cluster: shared}))

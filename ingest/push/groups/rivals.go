@@ -8,7 +8,8 @@ import (
 )
 
 // A series has the labels of its group. So two groups can have the same series only if they have the same job, and other label names
-// in their keys. For each such set of names, the labels of a series name the one group that may have it too.
+// in their keys. For each such set of names, the labels of a series name the one group that may have it too. Merged covers the
+// groups whose keys relabeling changes.
 
 // form is a key with empty values.
 type form string
@@ -29,7 +30,11 @@ type Index struct {
 	mu      sync.Mutex
 	jobs    map[string]*jobForms
 	changes uint64
+	recent  [maxRecent]Group // the last changed lists, by changes modulo maxRecent
 }
+
+// maxRecent is how many changes Merged may be behind before it reads all lists again.
+const maxRecent = 4096
 
 type jobForms struct {
 	groups  map[form]int
@@ -50,6 +55,7 @@ func (x *Index) Update(g Group, had, has bool) {
 		x.jobs[name] = job
 	}
 
+	x.recent[x.changes%maxRecent] = g
 	x.changes++
 	job.changed = x.changes
 	if has {
@@ -64,6 +70,20 @@ func (x *Index) Update(g Group, had, has bool) {
 	if len(job.groups) == 0 {
 		delete(x.jobs, name)
 	}
+}
+
+// changedSince returns the groups whose lists have changed after a number of changes, and the present number. complete is false if
+// they are not known any more.
+func (x *Index) changedSince(since uint64) (changed []Group, changes uint64, complete bool) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if since > x.changes || x.changes-since > maxRecent {
+		return nil, x.changes, false
+	}
+	for i := since; i < x.changes; i++ {
+		changed = append(changed, x.recent[i%maxRecent])
+	}
+	return changed, x.changes, true
 }
 
 // otherForms returns the forms of a group's job, except for its own.

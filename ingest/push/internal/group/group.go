@@ -30,6 +30,8 @@ type Options struct {
 	Overlaps *Overlaps
 	// Lists are those of all groups, also on other nodes. Only groups that get pushes need them.
 	Lists groups.Lists
+	// Twins returns the Twins of a group, or nil if it can't have any. It may be nil.
+	Twins func(groups.Group) Twins
 	// ListsTurns reports whether lists may have groups.Turns, which the previous release can't read.
 	ListsTurns func() bool
 	// MarkPuts gives pushes timestamps that show their method. See groups.MarksPut.

@@ -70,15 +70,17 @@ func (g *Group) Contests(rivals *groups.Rivals) map[groups.Group]Contest {
 }
 
 // Settle decides which group repeats the series of contests. pushed has the time of the last push to each of the other groups.
+// This group does not yield to those that it lacks.
 func (g *Group) Settle(contests map[groups.Group]Contest, pushed map[groups.Group]int64) {
 	g.contested = nil
 	for other, contest := range contests {
 		if g.contested == nil {
 			g.contested = map[series.Fingerprint]bool{}
 		}
-		yields := pushed[other] > g.pushed || pushed[other] == g.pushed && other > g.Key
+		last, known := pushed[other]
+		yields := known && (last > g.pushed || last == g.pushed && other > g.Key)
 		for _, fp := range contest.Series {
-			g.contested[fp] = yields
+			g.contested[fp] = g.contested[fp] || yields
 		}
 	}
 }
@@ -89,7 +91,16 @@ func (g *Group) endMarker(b *exposition.Batch) func(m *member, t int64) {
 	if len(g.contested) > 0 {
 		rivals = groups.NewRivals(g.opts.Lists, g.Key)
 	}
+	var twins Twins
+	if g.opts.Twins != nil {
+		twins = g.opts.Twins(g.Key)
+	}
 	return func(m *member, t int64) {
+		if twins != nil {
+			if _, found := twins(m.id()); found {
+				return
+			}
+		}
 		if rivals != nil {
 			if _, found := rivals.Find(m.pushed.Labels, m.id()); found {
 				return
