@@ -88,10 +88,15 @@ func DecodeScopeWithin(b []byte, budget *series.RegexBudget) (*scope.Scope, erro
 
 // ScopeOf returns the Scope of an encoded list without decoding the rest.
 func ScopeOf(list []byte) []byte {
-	if len(list) == 0 || list[0] != scopedListVersion {
+	switch {
+	case len(list) > 1 && list[0] == scopedListVersion:
+		list = list[1:]
+	case len(list) > 2 && list[0] == turnsListVersion:
+		list = list[2:]
+	default:
 		return nil
 	}
-	encoded, _, _ := cutField(list[1:])
+	encoded, _, _ := cutField(list)
 	return encoded
 }
 

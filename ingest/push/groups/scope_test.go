@@ -50,3 +50,11 @@ func FuzzDecodeScope(f *testing.F) {
 		}
 	})
 }
+
+func TestScopeOfAllVersions(t *testing.T) {
+	for _, turns := range []Turns{NoTurns, TurnsByPut, TurnsWithPost} {
+		for _, encoded := range []string{"", "scope"} {
+			require.Equal(t, encoded, string(ScopeOf(List{Scope: []byte(encoded), Turns: turns}.Append(nil))))
+		}
+	}
+}
