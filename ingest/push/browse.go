@@ -197,7 +197,7 @@ func (b Browser) gather(ctx context.Context, q browseRequest) (parts []browsed, 
 				return nil, err
 			}
 		}
-		parts, err = append(parts, others...), errors.Join(err, othersErr)
+		parts, err = append(parts, others...), errors.Join(err, othersErr, b.Cluster.checkMajority())
 	}
 	const incomplete = "some pushed groups may be missing"
 	switch {
@@ -267,6 +267,9 @@ func (g *Gateway) browse(ctx context.Context, q browseRequest) (res browsed, err
 		}
 
 		summary := expose.SummarizeGroup(snapshot, c.path)
+		if r := snapshot.Refusal; r != nil && (s == nil || s.Key() == r.Scope.Key()) {
+			summary.FailureReason = r.Reason
+		}
 		res.Groups = append(res.Groups, summary)
 		if err = take(ctx, summary.Bytes()); err == nil && len(q.Group) > 0 {
 			res.Series, err = expose.SummarizeSeries(snapshot, q.Limit, taker(ctx))

@@ -95,8 +95,19 @@ func (c *Cluster) Transfer(ctx context.Context, file *groups.File) {
 	}
 }
 
+// checkMajority returns an error if the living nodes may not have all groups. Only a majority takes over those of dead nodes.
+func (c *Cluster) checkMajority() error {
+	if !c.peers.IsMajority(c.peers.Alive) {
+		return errors.New("most nodes are down, so their pushed groups are unknown")
+	}
+	return nil
+}
+
 // otherGroups returns the result of Gateway.writePart on each of the other keepers.
 func (c *Cluster) otherGroups(ctx context.Context, listing Listing) (parts []*expose.Spool, err error) {
+	if err := c.checkMajority(); err != nil {
+		return nil, err
+	}
 	for _, r := range peers.AskAll(ctx, share.OtherIDs(c.sharing.Keepers(), c.peers.Self()), func(ctx context.Context, id placement.NodeID) (*expose.Spool, error) {
 		return c.fetchGroups(ctx, id, listing)
 	}) {

@@ -80,8 +80,9 @@ func (g *Gateway) stage(e *entry, r *request, first bool) bool {
 		}
 		r.result.Dropped.Samples = p.Dropped()
 	case isInvalid:
-		r.err = ingest.Errorf(ingest.BadPush, "%s", check.Describe(invalid.error))
-		if !errors.As(invalid.error, new(check.Contradiction)) || e.Refuse(p) != nil {
+		reason := check.Describe(invalid.error)
+		r.err = ingest.Errorf(ingest.BadPush, "%s", reason)
+		if !errors.As(invalid.error, new(check.Contradiction)) || e.Refuse(p, reason) != nil {
 			return false
 		}
 		if e.Scope() != nil && g.checkRoom(e, p) != nil {

@@ -84,6 +84,7 @@ type pushedGroupsData struct {
 		Path                  string
 		Labels                map[string]string
 		LastPush, LastFailure time.Time
+		LastFailureReason     string
 		Series                int
 	}
 	Total int
@@ -256,6 +257,9 @@ func TestUIOfACluster(t *testing.T) {
 			require.Equal(t, 2, g.Series)
 			require.WithinDuration(t, time.Now(), g.LastPush, time.Minute)
 			require.False(t, g.LastFailure.Before(g.LastPush))
+			require.Empty(t, g.LastFailureReason, "it may quote the push of a user without a scope")
+			unscoped, _ := dataAs[pushedGroupsData](t, h, "", "/api/v1/pushed_groups?search=copy")
+			require.Contains(t, unscoped.Groups[0].LastFailureReason, "z")
 			first, _ := dataAs[json.RawMessage](t, h, "blue", "/api/v1/pushed_groups/series?limit=1&path="+own)
 			require.JSONEq(t, `{"total": 2, "series": [{"type": "untyped", "value": "NaN",
 				"labels": {"__name__": "y", "a": "b", "job": "copy", "path": "/var", "team": "blue"}}]}`, string(first))

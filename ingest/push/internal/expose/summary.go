@@ -17,7 +17,9 @@ type GroupSummary struct {
 	Labels      map[string]string `json:"labels"`
 	LastPush    time.Time         `json:"lastPush,omitzero"`
 	LastFailure time.Time         `json:"lastFailure,omitzero"`
-	Series      int               `json:"series"`
+	// FailureReason says why the last push was refused, if that is known.
+	FailureReason string `json:"lastFailureReason,omitempty"`
+	Series        int    `json:"series"`
 }
 
 // SeriesSummary is a series of such a group.
@@ -34,7 +36,9 @@ type SeriesSummary struct {
 const summaryBytes, textCopies = 1000, 4
 
 // Bytes returns the memory for the summary in a response.
-func (g GroupSummary) Bytes() int64 { return summaryBytes + 2*textCopies*int64(len(g.Path)) }
+func (g GroupSummary) Bytes() int64 {
+	return summaryBytes + textCopies*int64(2*len(g.Path)+len(g.FailureReason))
+}
 
 // Bytes returns the memory for the summary in a response.
 func (s SeriesSummary) Bytes() int64 {

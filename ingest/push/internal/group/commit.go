@@ -54,7 +54,7 @@ func (g *Group) Stage(p *Push, now int64, every Schedule) {
 	}
 	switch {
 	case p.refused:
-		p.pushed, p.failed = pushed, p.t
+		p.pushed, p.failed, p.refusal.t = pushed, p.t, p.t
 	case p.Imported != nil:
 		p.pushed, p.failed = p.Imported.Pushed, max(failed, p.Imported.Failed)
 	default:
@@ -159,6 +159,7 @@ func (g *Group) Commit(every Schedule) {
 func (g *Group) apply(p *Push, every Schedule) {
 	s := p.shape
 	g.pushed, g.failed, g.newest, g.foreign = p.pushed, p.failed, p.t, 0
+	g.refusal = p.refusal
 	if p.covers != nil {
 		g.outdated = false
 	}

@@ -65,6 +65,9 @@ type Group struct {
 	// viewUnchecked is set after a load, whose series may have the labels of another view.
 	viewUnchecked bool
 
+	// refusal is set if the last push was refused.
+	refusal *Refusal
+
 	pushed  int64 // time of the last accepted push
 	failed  int64 // time of the last refused push; 0: never
 	newest  int64 // timestamp

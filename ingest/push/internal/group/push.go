@@ -8,6 +8,7 @@ import (
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/exposition"
 	"github.com/barograph-db/barograph/ingest/push/internal/check"
+	"github.com/barograph-db/barograph/storage/scope"
 )
 
 // Push is one PUT or POST on its way into a group.
@@ -38,6 +39,7 @@ type Push struct {
 	// replaced are the members that end with it, since its process has left them out.
 	replaced []*member
 	refused  bool // only the time of the failure is stored
+	refusal  *Refusal
 	// provisional is set if the push replaces everything in a group that has no valid values.
 	provisional bool
 	covers      *coverage
@@ -51,6 +53,18 @@ type Push struct {
 // in Unix milliseconds; 0 means never. They replace the time of the request, so that an import does not resolve alerts about
 // jobs that are overdue.
 type ImportedTimes struct{ Pushed, Failed int64 }
+
+// Refusal says why a push was refused. It is only kept in memory.
+type Refusal struct {
+	// Reason may quote the push, so it is only for those who have the Scope of its sender, or none.
+	Reason string
+	Scope  *scope.Scope
+
+	t int64 // the timestamp of the push
+}
+
+// maxReasonBytes is the length to which Refusal.Reason is cut.
+const maxReasonBytes = 512
 
 // ErrPushedSince rejects the import of a group that would replace newer values.
 var ErrPushedSince = errors.New("the group has a newer push than the one that is imported")

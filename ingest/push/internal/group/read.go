@@ -5,6 +5,7 @@ import (
 	"math"
 	"math/bits"
 	"slices"
+	"strings"
 
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
@@ -12,6 +13,7 @@ import (
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/exposition"
 	"github.com/barograph-db/barograph/ingest/push/internal/check"
+	"github.com/barograph-db/barograph/storage/excerpt"
 	"github.com/barograph-db/barograph/storage/scope"
 )
 
@@ -225,8 +227,8 @@ func (g *Group) checkSize(p *Push) error {
 	return nil
 }
 
-// Refuse turns a push that could not be read into one that stores only the time of that failure.
-func (g *Group) Refuse(p *Push) error {
+// Refuse turns a push that could not be read into one that stores only the time of that failure. The group remembers the reason.
+func (g *Group) Refuse(p *Push, reason string) error {
 	g.open()
 	b, err := g.newShapeBuilder(0)
 	if err != nil {
@@ -235,5 +237,6 @@ func (g *Group) Refuse(p *Push) error {
 	b.shape.setFamilies(nil)
 
 	p.shape, p.joining, p.refused, p.Imported = b.shape, b.shape.joining(), true, nil
+	p.refusal = &Refusal{Reason: strings.Clone(excerpt.Head(reason, maxReasonBytes, "…")), Scope: g.Scope()}
 	return nil
 }

@@ -18,7 +18,9 @@ type Snapshot struct {
 	Key groups.Group
 	// Pushed and Failed are the times of the last accepted and the last refused push; 0 means never.
 	Pushed, Failed int64
-	Series         []Series
+	// Refusal belongs to Failed. It is nil if a later push was accepted, or if this process has not seen that push.
+	Refusal *Refusal
+	Series  []Series
 }
 
 // Series is a series of a Snapshot.
@@ -53,6 +55,10 @@ func (g *Group) Snapshot(leftOut bool) *Snapshot {
 	misfits := misfitFamilies(members)
 
 	snapshot := &Snapshot{Key: g.Key, Pushed: g.pushed, Failed: g.failed, Series: make([]Series, 0, len(members))}
+	if g.refusal != nil && g.refusal.t == g.failed { // Another node may have refused a push since.
+		snapshot.Refusal = g.refusal
+	}
+
 	families := map[unique.Handle[metadata]]*Family{}
 	for _, m := range members {
 		shown := m.family.metadata
