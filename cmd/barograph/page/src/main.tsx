@@ -9,7 +9,7 @@ import { Header } from './app/header'
 import { followLinks, go, usePlace } from './app/place'
 import { theme, useSetting } from './app/settings'
 import { loadUser, may, user } from './app/user'
-import { firstLook } from './cluster/told'
+import { watchProblems } from './cluster/problemlist'
 import { fromAlertmanagerLink } from './notifications/matchers'
 import { allowedSections, type Page, pageAt } from './pages'
 import { Card, EmptyState } from './ui/card'
@@ -63,7 +63,7 @@ document.body.style.opacity = '0'
 void loadUser().then(async () => {
   const linked = user.notifies && fromAlertmanagerLink(location.hash)
   if (linked) go(...linked, true)
-  const problems = firstLook()
+  const problems = watchProblems()
   render(<App />, document.body)
   await Promise.race([problems, new Promise((late) => setTimeout(late, 100))])
   document.body.style.opacity = ''

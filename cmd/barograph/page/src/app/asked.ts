@@ -15,7 +15,8 @@ export interface Asked<T> extends Partial<Answer<T>> {
   again: () => void
 }
 
-type State<T> = Omit<Asked<T>, 'again' | 'data'>
+/** State is what poll reports. */
+export type State<T> = Omit<Asked<T>, 'again' | 'data'>
 
 /**
  * useAsk sends a request when a component is shown and whenever the request changes. Without a path, it sends none.
@@ -43,13 +44,20 @@ export function useAsk<T>(path: string | undefined, params: Params = {}, every =
 
   const state: State<T> = stored?.key === key ? stored.state : { loading: path !== undefined }
   const again = useCallback(() => repeat.current(), [])
-  return { ...state, data: state.error ? undefined : state.last, again }
+  return askedOf(state, again)
 }
+
+/** askedOf completes the state of a request. */
+export const askedOf = <T>(state: State<T>, again: () => void): Asked<T> => ({
+  ...state,
+  data: state.error ? undefined : state.last,
+  again,
+})
 
 type Send<T> = (now: number, signal: AbortSignal, begun: () => void) => Promise<Answer<T>>
 
 /** poll sends a request until it is stopped, and reports each change of its state. */
-function poll<T>(send: Send<T>, every: number, report: (state: State<T>) => void): { run: () => void; stop: () => void } {
+export function poll<T>(send: Send<T>, every: number, report: (state: State<T>) => void): { run: () => void; stop: () => void } {
   let state: State<T> = { loading: true }
   let timer = 0
   let latest: AbortController | undefined

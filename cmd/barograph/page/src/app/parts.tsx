@@ -1,4 +1,4 @@
-import type { ComponentChildren } from 'preact'
+import type { ComponentChildren, ContextType } from 'preact'
 import { useLayoutEffect, useRef } from 'preact/hooks'
 import { Certainty, Loading } from '../ui/card'
 import { isDenied } from './api'
@@ -12,14 +12,19 @@ import { showTime } from './time'
  */
 export function Loaded<T>({ asked, children }: { asked: Asked<T>; children: (data: T) => ComponentChildren }) {
   const { last, error, warnings, infos, loading } = asked
-  const certainty = error ? 'outdated' : warnings?.length ? 'incomplete' : 'certain'
   return (
     <>
       <Failure error={error} outdatedSince={last === undefined ? undefined : asked.at} />
       <Remarks warnings={warnings} infos={infos} />
-      <Certainty value={certainty}>{last === undefined ? loading && !error && <Loading /> : children(last)}</Certainty>
+      <Certainty value={certaintyOf(asked)}>{last === undefined ? loading && !error && <Loading /> : children(last)}</Certainty>
     </>
   )
+}
+
+/** certaintyOf says how far the last answer to a request can be trusted. */
+export function certaintyOf({ error, warnings = [] }: Asked<unknown>): ContextType<typeof Certainty> {
+  if (error) return 'outdated'
+  return warnings.length > 0 ? 'incomplete' : 'certain'
 }
 
 interface FailureProps {

@@ -1,6 +1,7 @@
 import { Living, useNodes } from '../cluster/living'
-import { useTold } from '../cluster/told'
+import { useProblems } from '../cluster/problemlist'
 import { Icon } from '../ui/icon'
+import { NoResponse } from './api'
 import './problemline.css'
 import { hrefTo, usePlace } from './place'
 import { useSetting, utc } from './settings'
@@ -8,16 +9,16 @@ import { showTime } from './time'
 
 /** ProblemLine names the gravest of what is wrong, on every page. When the page's own node is silent it leads to others. */
 export function ProblemLine() {
-  const { problems = [], silent, error } = useTold()
+  const { data: problems = [], error, at = performance.timeOrigin } = useProblems()
   const { page } = usePlace()
   useSetting(utc)
   useNodes(30_000) // For Living, when it is too late to ask.
-  if (silent !== undefined)
+  if (error instanceof NoResponse)
     return (
       <div role="alert" class="problemline critical">
         <Icon name="alert" />
         <span>
-          This node has not responded since {showTime(silent)}, so this page may be out of date. <Living />
+          This node has not responded since {showTime(at)}, so this page may be out of date. <Living />
         </span>
       </div>
     )
@@ -25,7 +26,7 @@ export function ProblemLine() {
     return (
       <div role="alert" class="problemline warning">
         <Icon name="alert" />
-        <span>This node could not list its problems: {error}</span>
+        <span>This node could not list its problems: {error.message}</span>
       </div>
     )
   const unmuted = problems.filter((p) => !p.muted)
@@ -34,7 +35,7 @@ export function ProblemLine() {
   const more = unmuted.length - 1
   return (
     <div role="status">
-      <a class={'problemline ' + worst.severity} href={hrefTo('problems')}>
+      <a class={`problemline ${worst.severity}`} href={hrefTo('problems')}>
         <Icon name={worst.severity === 'info' ? 'info' : 'alert'} />
         <span class="unseen">{worst.severity}: </span>
         <span class="problemline-text">{worst.text}</span>

@@ -1,10 +1,10 @@
-import { Remarks } from '../app/parts'
+import { Loaded } from '../app/parts'
 import { useSetting, utc } from '../app/settings'
 import { showSpan, showTime } from '../app/time'
 import { count } from '../explore/amounts'
 import { showBytes, showBytesOf } from '../status/bytes'
 import { plural } from '../status/plural'
-import { Card, Loading, Stat } from '../ui/card'
+import { Card, Stat } from '../ui/card'
 import { Icon } from '../ui/icon'
 import { Badge } from '../ui/marks'
 import { useNodes } from './living'
@@ -16,20 +16,24 @@ const every = 3000
 
 /** Cluster shows how each node does. */
 export function Cluster() {
-  const { data, error, warnings } = useNodes(every)
+  const asked = useNodes(every)
+  return (
+    <div class="stack">
+      <Loaded asked={asked}>{(data) => <Details data={data} current={!asked.error} />}</Loaded>
+    </div>
+  )
+}
+
+function Details({ data, current }: { data: Nodes; current: boolean }) {
   useSetting(utc)
-  if (!data) return error ? <p role="alert" class="notice bad">{error.message}</p> : <Loading />
   const { text, tone } = meaning(data)
   const zones = byZone(data.nodes)
   const busy = data.nodes.some((n) => workOf(n, data).length > 0)
   return (
-    <div class="stack">
-      <Remarks warnings={warnings} />
-      <Summary all={data} />
-      <Card title="Nodes" actions={data.upgrade && <span class="dim">{rollbackText(data.upgrade)}</span>}>
-        {error ? (
-          <p class="notice warn">This is the last known state. {error.message}</p>
-        ) : (
+    <>
+      {current && <Summary all={data} />}
+      <Card title="Nodes" actions={current && data.upgrade && <span class="dim">{rollbackText(data.upgrade)}</span>}>
+        {current && (
           <p class="cluster-meaning">
             <span class={tone === 'info' ? 'dim' : tone}>
               <Icon name={tone === 'good' ? 'check' : tone === 'info' ? 'info' : 'alert'} />
@@ -61,7 +65,7 @@ export function Cluster() {
           ))}
         </table>
       </Card>
-    </div>
+    </>
   )
 }
 

@@ -1,5 +1,6 @@
-import { useEffect, useState } from 'preact/hooks'
-import { ask, Refusal } from '../app/api'
+import { type Answer, ask, NoResponse } from '../app/api'
+import { type Asked, askedOf, poll, type State } from '../app/asked'
+import { Store, useStore } from '../app/store'
 import { may } from '../app/user'
 import { nodeUrl, shellWord } from '../status/snippet'
 
@@ -15,72 +16,36 @@ export interface Problem {
   muted?: boolean
 }
 
-/** Told is what the page's node says is wrong, the gravest first. The last answer stays while it is silent. */
-export interface Told {
-  problems?: Problem[]
-  /** Since when it does not answer, in milliseconds. */
-  silent?: number
-  /** Why it refuses to say. */
-  error?: string
-}
+const path = 'api/v1/status/problems'
+const refreshInterval = 5000
+// This request is how the page notices that its node has died, so it waits less than others.
+const timeout = 4000
 
-const every = 5000
-// A machine that is off refuses no connection, and a browser would wait for minutes.
-const patience = 4000
+const problems = new Store<State<Problem[]>>({ loading: false })
+let refresh = () => {}
 
-let told: Told = {}
-let heard = Date.now()
-const readers = new Set<(t: Told) => void>()
-let timer = 0
-let asked: AbortController | undefined
-
-async function look() {
-  if (!may('api/v1/status/problems')) return
-  clearTimeout(timer)
-  asked?.abort()
-  const mine = (asked = new AbortController())
-  const late = setTimeout(() => mine.abort('late'), patience)
-  let next: Told
+async function request(_now: number, cancelled: AbortSignal): Promise<Answer<Problem[]>> {
+  const signal = AbortSignal.any([cancelled, AbortSignal.timeout(timeout)])
   try {
-    const { problems } = (await ask<{ problems: Problem[] }>('api/v1/status/problems', {}, { signal: mine.signal })).data
-    next = { problems: problems.map((p) => ({ ...p, command: p.command.replace(/ --url=.*$/s, ' --url=' + shellWord(nodeUrl)) })) }
-    heard = Date.now()
+    const answer = await ask<{ problems: Problem[] }>(path, {}, { signal })
+    // The node may not know the address at which the user reaches it.
+    const withOwnUrl = (p: Problem) => ({ ...p, command: p.command.replace(/ --url=.*$/s, () => ` --url=${shellWord(nodeUrl)}`) })
+    return { ...answer, data: answer.data.problems.map(withOwnUrl) }
   } catch (e) {
-    // Another question has taken its place, or nobody reads the answer.
-    if (mine !== asked) return
-    next = e instanceof Refusal ? { ...told, silent: undefined, error: e.message } : { ...told, error: undefined, silent: told.silent ?? heard }
-  } finally {
-    clearTimeout(late)
+    throw signal.aborted ? new NoResponse() : e
   }
-  if (mine !== asked) return
-  told = next
-  for (const tell of readers) tell(told)
-  timer = window.setTimeout(() => document.hidden || look(), every)
 }
 
-/** firstLook requests the problems before any part of the page needs them. */
-export const firstLook = look
-
-const seen = () => void (document.hidden || look())
-
-/** useTold asks every 5 seconds while somebody can see the page, once for all of its parts. */
-export function useTold(): Told {
-  const [now, set] = useState(told)
-  useEffect(() => {
-    readers.add(set)
-    set(told)
-    if (readers.size === 1) {
-      document.addEventListener('visibilitychange', seen)
-      if (!asked) look()
-    }
-    return () => {
-      readers.delete(set)
-      if (readers.size > 0) return
-      document.removeEventListener('visibilitychange', seen)
-      clearTimeout(timer)
-      asked?.abort()
-      asked = undefined
-    }
-  }, [])
-  return now
+/** watchProblems requests the problems for as long as the page is open. It resolves when the first request has ended. */
+export function watchProblems(): Promise<void> {
+  if (!may(path)) return Promise.resolve()
+  return new Promise((resolve) => {
+    refresh = poll(request, refreshInterval, (state) => {
+      problems.set(state)
+      if (!state.loading) resolve()
+    }).run
+  })
 }
+
+/** useProblems returns the problems that the page's node reports, the most severe first. All components share one request. */
+export const useProblems = (): Asked<Problem[]> => askedOf(useStore(problems), refresh)

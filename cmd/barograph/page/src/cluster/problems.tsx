@@ -1,26 +1,30 @@
+import { Loaded } from '../app/parts'
 import { hrefTo } from '../app/place'
 import { useSetting, utc } from '../app/settings'
 import { ago, showTime } from '../app/time'
 import { Snippet } from '../status/snippet'
-import { Card, EmptyState, Loading } from '../ui/card'
+import { Card, EmptyState } from '../ui/card'
 import { Badge, type Tone } from '../ui/marks'
 import './problems.css'
+import { type Problem, useProblems } from './problemlist'
 import { remedyParts } from './remedy'
-import { type Problem, useTold } from './told'
 
 /** problemTones has the colour of each severity. */
 export const problemTones: Record<Problem['severity'], Tone> = { critical: 'bad', warning: 'warn', info: 'info' }
 
 /** Problems are all that is wrong, the gravest first, each with what mends it. */
 export function Problems() {
-  const { problems } = useTold()
+  return <Loaded asked={useProblems()}>{(problems) => <List problems={problems} />}</Loaded>
+}
+
+function List({ problems }: { problems: Problem[] }) {
   useSetting(utc)
-  if (!problems) return <Loading />
   if (problems.length === 0)
     return (
       <Card>
         <EmptyState icon="check" title="No problems detected.">
-          Nodes continuously check their disks, memory, clocks, configuration and replication. Anything that needs attention appears here, with a remedy.
+          Nodes continuously check their disks, memory, clocks, configuration and replication. Anything that needs attention appears here,
+          with a remedy.
         </EmptyState>
       </Card>
     )
@@ -36,7 +40,7 @@ export function Problems() {
 function Item({ problem: p }: { problem: Problem }) {
   const since = Date.parse(p.since)
   return (
-    <li id={p.id} class={'card problems-' + p.severity}>
+    <li id={p.id} class={`card problems-${p.severity}`}>
       <div class="problems-head">
         <Badge tone={problemTones[p.severity]}>{p.severity}</Badge>
         <code>{p.id}</code>

@@ -1,22 +1,23 @@
 import type { ComponentChildren } from 'preact'
+import { useContext } from 'preact/hooks'
 import { useAsk } from '../app/asked'
-import { Loaded } from '../app/parts'
+import { Failure, Loaded } from '../app/parts'
 import { hrefTo } from '../app/place'
 import { useSetting, utc } from '../app/settings'
 import { ago, showTime } from '../app/time'
 import { user } from '../app/user'
 import { Facts } from '../status/facts'
 import { nodeUrl, Snippet } from '../status/snippet'
-import { Card } from '../ui/card'
+import { Card, Certainty, EmptyState } from '../ui/card'
 import { Badge, type Tone } from '../ui/marks'
 import { format } from '../units/units'
 import { ActiveSites } from './active'
 import './cluster.css'
 import { useNodes } from './living'
+import { useProblems } from './problemlist'
 import { type Role, roleOf } from './sites'
 import { StandbyFacts, showBackfill, showLag } from './standby'
 import { backupState, destinationState, standbyState } from './states'
-import { useTold } from './told'
 
 /** Link is the connection to another region or to its standby. */
 interface Link {
@@ -81,10 +82,14 @@ export function Replication() {
   useSetting(utc)
   const status = useAsk<Status>('api/v1/status/replication', {}, refreshInterval)
   const remote = useAsk<{ destinations: Destination[] }>('api/v1/status/remote_write', {}, refreshInterval)
-  const following = useNodes(refreshInterval).data?.copy
-  const role = roleOf(following)
+  const nodes = useNodes(refreshInterval)
+  const following = nodes.data?.copy
+  const role = roleOf(nodes.last?.copy)
+  // What the cards say depends on the site's role.
+  if (nodes.last === undefined && (nodes.loading || nodes.error)) return <Loaded asked={nodes}>{() => null}</Loaded>
   return (
     <div class="stack">
+      {!status.error && <Failure error={nodes.error} />}
       <ActiveSites following={following} />
       {following && role === 'standby' && (
         <Card title="This standby" actions={<ProblemLink id="standby-lags" text="lagging" />}>
@@ -117,7 +122,7 @@ export function Replication() {
 
 /** ProblemLink is shown while the cluster reports a problem. The nodes decide what counts as late. */
 function ProblemLink({ id, text }: { id: string; text: string }) {
-  const problem = useTold().problems?.find((p) => p.id === id)
+  const problem = useProblems().data?.find((p) => p.id === id)
   if (!problem) return null
   return (
     <>
@@ -133,6 +138,7 @@ function StateBadge({ state }: { state: string }) {
 
 /** Setup stands in for a feature that is not in use. */
 function Setup({ title, example, children }: { title: string; example: string; children: ComponentChildren }) {
+  if (useContext(Certainty) !== 'certain') return <EmptyState icon="info" title={title} />
   return (
     <>
       <p class="dim">
@@ -240,7 +246,7 @@ function Standbys({ standbys }: { standbys: Standby[] }) {
 }
 
 function Backups({ backup, role }: { backup?: Backup; role?: Role }) {
-  const late = !!useTold().problems?.some((p) => p.id === 'backup-late')
+  const late = !!useProblems().data?.some((p) => p.id === 'backup-late')
   if (role === 'standby') return <p class="dim">A standby makes no backups until it is promoted.</p>
   if (role === 'secondary') return <p class="dim">The primary makes the backups. This site takes over if it is promoted.</p>
   if (!backup)

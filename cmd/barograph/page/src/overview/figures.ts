@@ -1,4 +1,4 @@
-import type { Problem } from '../cluster/told'
+import type { Problem } from '../cluster/problemlist'
 import { count } from '../explore/amounts'
 import type { Alert } from '../rules/groups'
 import { rank, severityName } from '../rules/groups'

@@ -1,11 +1,12 @@
-import { useEffect, useMemo, useState } from 'preact/hooks'
-import { useAsk } from '../app/asked'
+import { useMemo } from 'preact/hooks'
+import { type Asked, useAsk } from '../app/asked'
+import { certaintyOf, Remarks } from '../app/parts'
 import { hrefTo } from '../app/place'
 import { user } from '../app/user'
 import { Chart, type ChartLine } from '../chart/chart'
 import type { Nodes } from '../cluster/nodes'
 import { rangeName } from '../time/times'
-import { Card, EmptyState, Loading } from '../ui/card'
+import { Card, Certainty, EmptyState, Loading } from '../ui/card'
 import { longestRange, ownQueries, rangeFor } from './figures'
 
 const step = 10_000
@@ -27,30 +28,14 @@ export const queriesFor = (nodes: Nodes) => ownQueries(user.site?.standby ? [] :
 /** graphLink returns the address of a query's graph. */
 export const graphLink = (query: string): string => hrefTo('query', { 'g0.expr': query, 'g0.tab': '0' })
 
-const lastStep = () => Math.floor(Date.now() / step) * step
+const stepAt = (ms: number) => Math.floor(ms / step) * step
 
-/** useLastStep returns the most recent step, and advances while the page is visible. */
-function useLastStep(): number {
-  const [end, setEnd] = useState(lastStep)
-  useEffect(() => {
-    const timer = setInterval(() => document.hidden || setEnd(lastStep()), 1000)
-    return () => clearInterval(timer)
-  }, [])
-  return end
-}
-
-function useGraph(query: string | undefined, now: number) {
-  const params = { query, start: (now - longestRange) / 1000, end: now / 1000, step: step / 1000 }
-  // A response that takes longer than a step must not be cancelled by the next request.
-  const [sent, send] = useState(params)
-  const { data, error, loading } = useAsk<Matrix>(sent.query && 'api/v1/query_range', sent)
-  useEffect(() => {
-    if (!loading && (sent.end !== params.end || sent.query !== query)) send(params)
-  })
-  // The time axis moves when the samples arrive, not when they are requested.
+function useGraph(query: string | undefined) {
+  const lastHour = (now: number) => ({ start: (stepAt(now) - longestRange) / 1000, end: stepAt(now) / 1000 })
+  const asked = useAsk<Matrix>(query && 'api/v1/query_range', { query, step: step / 1000 }, step, lastHour)
+  const { data, error, warnings, at = Date.now() } = asked
   const shown = useMemo(
     () => ({
-      end: sent.end * 1000,
       first: Math.min(...(data?.result.map((s) => (s.values[0]?.[0] ?? Infinity) * 1000) ?? [])),
       lines: data?.result.map(
         ({ metric: { line = 'Series' }, values }): ChartLine => ({ name: line, values, colour: 'var(--accent-fill)', ...styles[line] }),
@@ -58,17 +43,19 @@ function useGraph(query: string | undefined, now: number) {
     }),
     [data],
   )
-  return { ...shown, query, error }
+  return { ...shown, query, error, warnings, certainty: certaintyOf(asked), end: stepAt(at) }
 }
 
 /** Graphs show the last hour of the nodes' own metrics. */
-export function Graphs({ nodes }: { nodes?: Nodes }) {
-  const now = useLastStep()
+export function Graphs({ nodes: asked }: { nodes: Asked<Nodes> }) {
+  const nodes = asked.last
   const queries = nodes && queriesFor(nodes)
-  const ingestion = useGraph(queries?.ingestion, now)
-  const series = useGraph(queries?.series, now)
-  const requests = useGraph(queries?.queries, now)
-  const range = rangeFor(Math.min(ingestion.first, series.first, requests.first), now)
+  const ingestion = useGraph(queries?.ingestion)
+  const series = useGraph(queries?.series)
+  const requests = useGraph(queries?.queries)
+  if (!nodes && asked.error) return null // The list of nodes shows the error.
+
+  const range = rangeFor(Math.min(ingestion.first, series.first, requests.first), ingestion.end)
   const of = user.site?.standby ? ' (primary)' : ''
   return (
     <div class="grid overview-graphs">
@@ -80,7 +67,7 @@ export function Graphs({ nodes }: { nodes?: Nodes }) {
 }
 
 function Graph({ title, graph, range }: { title: string; graph: ReturnType<typeof useGraph>; range: number }) {
-  const { query, lines, first, end, error } = graph
+  const { query, lines, first, end, error, warnings, certainty } = graph
   const actions = query && (
     <>
       {lines && <span class="dim">{rangeName({ range }, end)}</span>}
@@ -91,6 +78,7 @@ function Graph({ title, graph, range }: { title: string; graph: ReturnType<typeo
   )
   return (
     <Card title={title} actions={actions}>
+      {!error && <Remarks warnings={warnings} />}
       <div class="overview-graph">
         {error ? (
           <EmptyState icon="alert" title="The query failed.">
@@ -99,9 +87,11 @@ function Graph({ title, graph, range }: { title: string; graph: ReturnType<typeo
         ) : !lines ? (
           <Loading />
         ) : lines.every((l) => l.values.length < 2) ? (
-          <EmptyState icon="graph" title="Waiting for samples">
-            This graph appears once the nodes have stored their own metrics a few times.
-          </EmptyState>
+          <Certainty value={certainty}>
+            <EmptyState icon="graph" title="Waiting for samples">
+              This graph appears once the nodes have stored their own metrics a few times.
+            </EmptyState>
+          </Certainty>
         ) : (
           <Chart
             label={title}

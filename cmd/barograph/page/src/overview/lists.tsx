@@ -7,8 +7,8 @@ import { hrefTo } from '../app/place'
 import { showSpan } from '../app/time'
 import { user } from '../app/user'
 import { diskOf, meaning, members, memoryOf, type Nodes, ordered, stateOf } from '../cluster/nodes'
+import { useProblems } from '../cluster/problemlist'
 import { problemTones } from '../cluster/problems'
-import { useTold } from '../cluster/told'
 import { UsageBar } from '../cluster/usage'
 import { count } from '../explore/amounts'
 import { ruleKey } from '../notifications/api'
@@ -17,7 +17,7 @@ import type { Alert } from '../rules/groups'
 import { severityTone } from '../rules/marks'
 import { Facts } from '../status/facts'
 import type { Targets } from '../targets/list'
-import { Card, EmptyState, Loading } from '../ui/card'
+import { Card, EmptyState } from '../ui/card'
 import { Badge, Meter } from '../ui/marks'
 import { type Figures, groupFiring, noteOf } from './figures'
 
@@ -93,8 +93,8 @@ export function FiringAlerts({ figures }: { figures: Figures }) {
   const groups = useMemo(() => {
     const muted = notified?.filter((a) => a.rule && a.status.silencedBy.length + a.status.inhibitedBy.length > 0)
     const keys = new Set(muted?.map((a) => ruleKey(undefined, a.labels, a.labelsBefore)))
-    return groupFiring(asked.data?.alerts ?? [], (a) => keys.has(ruleKey(undefined, a.labels)))
-  }, [asked.data, notified])
+    return groupFiring(asked.last?.alerts ?? [], (a) => keys.has(ruleKey(undefined, a.labels)))
+  }, [asked.last, notified])
   return (
     <ListCard title="Firing alerts" href={hrefTo('alerts')} class="overview-alerts">
       {firing === 0 ? (
@@ -129,7 +129,7 @@ export function FiringAlerts({ figures }: { figures: Figures }) {
 /** FailingTargets lists targets that are down, with their errors. */
 export function FailingTargets({ targets: { up, down, unknown } }: { targets: NonNullable<Figures['targets']> }) {
   const asked = useList<Targets>('api/v1/targets', { state: 'active', exclude_discovered_labels: true }, down)
-  const failing = useMemo(() => asked.data?.activeTargets.filter((t) => t.health === 'down') ?? [], [asked.data])
+  const failing = useMemo(() => asked.last?.activeTargets.filter((t) => t.health === 'down') ?? [], [asked.last])
   return (
     <ListCard title="Failing targets" href={hrefTo('targets', down ? { health: 'down' } : {})} class="overview-targets">
       {down === 0 ? (
@@ -158,7 +158,7 @@ export function FailingTargets({ targets: { up, down, unknown } }: { targets: No
 
 /** ProblemList lists the most severe problems. It is only shown if there are any. */
 export function ProblemList() {
-  const { problems = [] } = useTold()
+  const problems = useProblems().data ?? []
   if (problems.length === 0) return null
   return (
     <ListCard title="Problems" href={hrefTo('problems')}>
@@ -180,28 +180,28 @@ export function ProblemList() {
 }
 
 /** NodeList lists nodes, starting with dead and draining ones. */
-export function NodeList({ nodes }: { nodes?: Nodes }) {
-  const all = ordered(members(nodes?.nodes ?? []))
+export function NodeList({ asked }: { asked: Asked<Nodes> }) {
+  const all = ordered(members(asked.last?.nodes ?? []))
   return (
     <ListCard title="Nodes" href={hrefTo('cluster')}>
-      {nodes ? (
-        <>
-          <ul class="overview-nodes">
-            {all.slice(0, maxItems).map((n) => (
-              <li key={n.id}>
-                <span>
-                  <Badge tone={stateOf(n).tone}>{stateOf(n).text}</Badge> <b>{n.name}</b> <span class="dim">{n.zone}</span>
-                </span>
-                <UsageBar label={`Disk of ${n.name}`} name="Disk" usage={diskOf(n)} />
-                <UsageBar label={`Memory of ${n.name}`} name="Memory" usage={memoryOf(n)} />
-              </li>
-            ))}
-          </ul>
-          <p class="overview-note">{meaning(nodes).text}</p>
-        </>
-      ) : (
-        <Loading />
-      )}
+      <Loaded asked={asked}>
+        {(nodes) => (
+          <>
+            <ul class="overview-nodes">
+              {all.slice(0, maxItems).map((n) => (
+                <li key={n.id}>
+                  <span>
+                    <Badge tone={stateOf(n).tone}>{stateOf(n).text}</Badge> <b>{n.name}</b> <span class="dim">{n.zone}</span>
+                  </span>
+                  <UsageBar label={`Disk of ${n.name}`} name="Disk" usage={diskOf(n)} />
+                  <UsageBar label={`Memory of ${n.name}`} name="Memory" usage={memoryOf(n)} />
+                </li>
+              ))}
+            </ul>
+            {!asked.error && <p class="overview-note">{meaning(nodes).text}</p>}
+          </>
+        )}
+      </Loaded>
     </ListCard>
   )
 }

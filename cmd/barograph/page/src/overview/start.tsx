@@ -15,9 +15,9 @@ export function useFresh(figures?: Figures): boolean | undefined {
   const { up = 0, down = 0, unknown = 0 } = figures?.targets ?? {}
   const possible = !!figures && !user.site?.standby && up + down + unknown === 0 && (figures.activeSeries ?? Infinity) < maxOwnSeries
   const params = { 'match[]': '{__name__!~"|ALERTS.*",job!="barograph"}', limit: 1 }
-  const { data, error } = useAsk<string[]>(possible ? 'api/v1/label/__name__/values' : undefined, params, refreshInterval)
+  const { data, error, warnings } = useAsk<string[]>(possible ? 'api/v1/label/__name__/values' : undefined, params, refreshInterval)
   if (!possible) return figures && false
-  return data ? data.length === 0 : error && false
+  return data ? data.length === 0 && !warnings?.length : error && false
 }
 
 /** GetStarted has the next steps for a new node, or for a user whose scope is still empty. */

@@ -1,15 +1,17 @@
+import { useContext } from 'preact/hooks'
 import { useAsk } from '../app/asked'
+import { certaintyOf } from '../app/parts'
 import { hrefTo } from '../app/place'
 import { may, user } from '../app/user'
 import { diskOf, isLive, members, type Nodes, totalUsage } from '../cluster/nodes'
+import { useProblems } from '../cluster/problemlist'
 import { lagOf, showLag } from '../cluster/standby'
-import { useTold } from '../cluster/told'
 import { nearlyFull, percentUsed, UsageMeter, usageTone } from '../cluster/usage'
 import { count } from '../explore/amounts'
 import { severityTone } from '../rules/marks'
 import { showBytes, showBytesOf } from '../status/bytes'
 import { plural } from '../status/plural'
-import { Stat } from '../ui/card'
+import { Certainty, Stat } from '../ui/card'
 import { format } from '../units/units'
 import { type Figures, healthOf, severities, showSeverities } from './figures'
 import { graphLink, queriesFor } from './graphs'
@@ -34,8 +36,9 @@ export function Stats({ figures, nodes }: { figures?: Figures; nodes?: Nodes }) 
 }
 
 function Health({ nodes }: { nodes?: Nodes }) {
-  const { problems, silent } = useTold()
-  const health = silent === undefined ? problems && healthOf(problems) : ({ text: 'Unknown', tone: 'bad' } as const)
+  const asked = useProblems()
+  const { data: problems, error } = asked
+  const health = certaintyOf(asked) === 'certain' ? problems && healthOf(problems) : ({ text: 'Unknown', tone: 'bad' } as const)
   const all = members(nodes?.nodes ?? [])
   const live = nodes?.cluster ? `${all.filter(isLive).length} of ${plural(all.length, 'node')} alive` : 'standalone node'
   return (
@@ -45,14 +48,14 @@ function Health({ nodes }: { nodes?: Nodes }) {
       tone={health?.tone}
       href={hrefTo(problems?.length ? 'problems' : 'cluster')}
     >
-      {silent !== undefined ? 'no response' : problems?.length ? plural(problems.length, 'problem') : nodes ? live : blank}
+      {error ? 'no answer' : problems?.length ? plural(problems.length, 'problem') : nodes ? live : blank}
     </Stat>
   )
 }
 
 function Lag({ nodes }: { nodes?: Nodes }) {
   const lag = nodes?.copy && lagOf(nodes.copy)
-  const lags = useTold().problems?.some((p) => p.id === 'standby-lags')
+  const lags = useProblems().data?.some((p) => p.id === 'standby-lags')
   return (
     <Stat
       label="Replication lag"
@@ -123,6 +126,9 @@ function Idle({ label }: { label: string }) {
 
 const outOf = (total: number, noun: string) => (total > 0 ? `of ${plural(total, noun)}` : `no ${noun}s yet`)
 
+/** Detail explains a count, unless the answer may lack some of what is counted. */
+const Detail = ({ text }: { text: string }) => <>{useContext(Certainty) === 'incomplete' ? 'may be incomplete' : text}</>
+
 function Alerts({ figures }: { figures?: Figures }) {
   const label = user.scope ? 'Firing (your rules)' : 'Firing alerts'
   if (user.site?.standby) return <Idle label={label} />
@@ -131,7 +137,7 @@ function Alerts({ figures }: { figures?: Figures }) {
   const details = alerts && (showSeverities(alerts) || (alerts.pending > 0 && `${count(alerts.pending)} pending`))
   return (
     <Stat label={label} value={alerts ? count(alerts.firing) : unknown} tone={worst && severityTone(worst[0])} href={hrefTo('alerts')}>
-      {details || (!figures ? blank : figures.rules.rules > 0 ? 'none pending' : 'no rules yet')}
+      <Detail text={details || (!figures ? blank : figures.rules.rules > 0 ? 'none pending' : 'no rules yet')} />
     </Stat>
   )
 }
@@ -146,7 +152,7 @@ function Targets({ figures }: { figures?: Figures }) {
       tone={targets?.down ? 'bad' : undefined}
       href={hrefTo('targets')}
     >
-      {targets ? outOf(targets.up + targets.down + targets.unknown, 'target') : blank}
+      <Detail text={targets ? outOf(targets.up + targets.down + targets.unknown, 'target') : blank} />
     </Stat>
   )
 }
@@ -160,7 +166,7 @@ function Rules({ figures }: { figures?: Figures }) {
       tone={rules?.failing ? 'bad' : undefined}
       href={hrefTo('rules')}
     >
-      {rules ? outOf(rules.rules, 'rule') : blank}
+      <Detail text={rules ? outOf(rules.rules, 'rule') : blank} />
     </Stat>
   )
 }

@@ -1,28 +1,12 @@
-import { useLayoutEffect, useRef, useState } from 'preact/hooks'
-import { requestHeaders } from '../app/api'
+import { useLayoutEffect, useRef } from 'preact/hooks'
+import { isRepeat, useAction } from '../app/action'
+import { change } from '../app/api'
 import { may, user } from '../app/user'
-import { nodeUrl } from '../status/snippet'
 import { Chips } from '../ui/marks'
-import type { PushedGroup } from './groups'
+import { type PushedGroup, selectorOf } from './groups'
 
 /** mayDelete reports whether the user may delete pushed groups on this node. */
 export const mayDelete = (): boolean => may('metrics/{group...}', 'DELETE') && !user.site?.standby
-
-const timeout = 60_000
-
-/** deleteGroup returns the reason if it fails. The Pushgateway's API responds with plain text. */
-async function deleteGroup({ path }: PushedGroup): Promise<string | undefined> {
-  try {
-    const response = await fetch(`${nodeUrl}/metrics/${path}`, {
-      method: 'DELETE',
-      headers: requestHeaders,
-      signal: AbortSignal.timeout(timeout),
-    })
-    return response.ok ? undefined : (await response.text()).slice(0, 300).trim() || `The node responded with status ${response.status}.`
-  } catch {
-    return 'The node is not responding.'
-  }
-}
 
 interface Props {
   group: PushedGroup
@@ -33,21 +17,26 @@ interface Props {
 /** Deletion asks for confirmation in a modal dialog, and deletes the group. */
 export function Deletion({ group, onDeleted, onClose }: Props) {
   const dialog = useRef<HTMLDialogElement>(null)
-  const [pending, setPending] = useState(false)
-  const [error, setError] = useState<string>()
+  const selector = selectorOf(group.labels)
+  const { pending, error, run } = useAction(`Delete the group ${selector}`, { form: true })
   useLayoutEffect(() => dialog.current?.showModal(), [])
-  const confirm = async () => {
-    if (pending) return
-    setPending(true)
-    const reason = await deleteGroup(group)
-    setPending(false)
-    setError(reason)
-    if (reason) return
+
+  const confirm = async (click: MouseEvent) => {
+    if (isRepeat(click)) return
+    const deleted = await run(async () => {
+      await change('DELETE', `metrics/${group.path}`)
+      return `Deleted the group ${selector}.`
+    })
+    if (!deleted) return
     dialog.current?.close()
     onDeleted()
   }
+
+  // A request that has been sent can't be cancelled. Browsers let a second Escape close the dialog anyway, and the outcome is then
+  // shown above the page.
+  const onCancel = (event: Event) => pending && event.preventDefault()
   return (
-    <dialog ref={dialog} class="pushes-dialog" aria-labelledby="pushes-question" onClose={onClose}>
+    <dialog ref={dialog} class="pushes-dialog" aria-labelledby="pushes-question" onCancel={onCancel} onClose={onClose}>
       <h2 id="pushes-question">Delete this group?</h2>
       <p>
         <Chips labels={Object.entries(group.labels)} />
@@ -59,9 +48,11 @@ export function Deletion({ group, onDeleted, onClose }: Props) {
         </p>
       )}
       <div class="row">
-        <button type="button" onClick={() => dialog.current?.close()}>
-          Cancel
-        </button>
+        {!pending && (
+          <button type="button" onClick={(click) => isRepeat(click) || dialog.current?.close()}>
+            Cancel
+          </button>
+        )}
         <button type="button" class="danger" aria-disabled={pending} onClick={confirm}>
           {pending ? 'Deleting…' : 'Delete group'}
         </button>

@@ -8,6 +8,7 @@ export interface PushedGroup {
   labels: Labels
   lastPush?: string
   lastFailure?: string
+  lastFailureReason?: string
   series: number
 }
 

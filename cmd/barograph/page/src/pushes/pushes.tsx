@@ -38,14 +38,12 @@ export function Pushes() {
   const after = params.get('after') ?? undefined
   const asked = useAsk<PushedGroups>('api/v1/pushed_groups', { search, after, limit: pageSize }, refreshInterval)
   const [doomed, setDoomed] = useState<PushedGroup>()
-  const [deleted, setDeleted] = useState<PushedGroup>()
   const tools = useRef<HTMLDivElement>(null)
   const onSearch = (text: string) => {
     type(text)
     if (after) changeLink({ after: [] })
   }
   const onDeleted = () => {
-    setDeleted(doomed)
     asked.again()
     tools.current?.querySelector('input')?.focus({ preventScroll: true }) // The button that had the focus is about to go.
   }
@@ -58,6 +56,7 @@ export function Pushes() {
         <div class="row">
           {data && (
             <span class="dim">
+              {!!asked.warnings?.length && 'At least '}
               {data.groups.length < data.total && `${count(data.groups.length)} of `}
               {plural(data.total, 'group')}
             </span>
@@ -74,7 +73,6 @@ export function Pushes() {
           )}
         </div>
       </div>
-      <div role="status">{deleted && <p class="notice">Deleted the group {selectorOf(deleted.labels)}.</p>}</div>
       <Loaded asked={asked}>
         {({ groups }) =>
           groups.length > 0 ? (
@@ -131,11 +129,7 @@ function groupRow(group: PushedGroup, open: boolean, onDelete: (group: PushedGro
       <span>{job}</span>
     </button>,
     <Chips key="labels" labels={Object.entries(labels)} />,
-    <Badge
-      key="state"
-      tone={failed ? 'bad' : 'good'}
-      title={failed ? `The last push was rejected at ${showTime(Date.parse(group.lastFailure ?? ''))}.` : undefined}
-    >
+    <Badge key="state" tone={failed ? 'bad' : 'good'}>
       {failed ? 'rejected' : 'accepted'}
     </Badge>,
     pushed > 0 ? (
@@ -160,7 +154,22 @@ function groupRow(group: PushedGroup, open: boolean, onDelete: (group: PushedGro
         Delete
       </button>,
     )
-  return { cells, kind: open ? 'whole' : undefined, below: open ? <SeriesList group={group} /> : undefined }
+  const below = (failed || open) && (
+    <>
+      {failed && <Rejection group={group} />}
+      {open && <SeriesList group={group} />}
+    </>
+  )
+  return { cells, kind: open ? 'whole' : undefined, below: below || undefined }
+}
+
+function Rejection({ group: { lastFailure = '', lastFailureReason } }: { group: PushedGroup }) {
+  return (
+    <div class="bad">
+      The push of {showTime(Date.parse(lastFailure))} was rejected
+      {lastFailureReason ? `: ${lastFailureReason}` : '. Its sender was told why.'}
+    </div>
+  )
 }
 
 function SeriesList({ group }: { group: PushedGroup }) {
@@ -177,7 +186,7 @@ function SeriesList({ group }: { group: PushedGroup }) {
                   <Chips labels={ownLabels(s, group)} />
                 </span>
                 <span class="dim">{s.help ? `${s.type}: ${s.help}` : s.type}</span>
-                <span class="number">{showPushed(s)}</span>
+                <Value series={s} />
               </div>
             ))}
             {total === 0 && <p class="dim">This group has no series.</p>}
@@ -190,5 +199,14 @@ function SeriesList({ group }: { group: PushedGroup }) {
         )}
       </Loaded>
     </div>
+  )
+}
+
+function Value({ series }: { series: PushedSeries }) {
+  const [digits, ...date] = showPushed(series).split(' ')
+  return (
+    <span class="number">
+      <span class="pushes-value">{digits}</span> {date.join(' ')}
+    </span>
   )
 }

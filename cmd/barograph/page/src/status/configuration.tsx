@@ -11,11 +11,13 @@ import { coloured } from './yaml'
 
 // More lines than these have no colours, so that each key of a search is answered at once.
 const most = 5000
+// The node may be reloaded at any time.
+const refreshInterval = 5000
 
 /** Configuration is the file in force, with its defaults. */
 export function Configuration() {
   const [search, set] = useSearch('config')
-  const asked = useAsk<{ yaml: string }>('api/v1/status/config')
+  const asked = useAsk<{ yaml: string }>('api/v1/status/config', {}, refreshInterval)
   return (
     <Card title={ofThisNode('Configuration')}>
       <div class="row status-tools">

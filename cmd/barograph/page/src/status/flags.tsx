@@ -1,5 +1,5 @@
 import { useAsk } from '../app/asked'
-import { Loaded, Search } from '../app/parts'
+import { Failure, Loaded, Search } from '../app/parts'
 import { Card, EmptyState } from '../ui/card'
 import { Badge } from '../ui/marks'
 import { has } from './found'
@@ -11,15 +11,19 @@ import { ofThisNode } from './title'
 export function Flags() {
   const [search, set] = useSearch('flags')
   const asked = useAsk<Record<string, string>>('api/v1/status/flags')
-  const changed = useAsk<Record<string, string>>('api/v1/status/flags', { changed: true }).data ?? {}
+  const given = useAsk<Record<string, string>>('api/v1/status/flags', { changed: true })
+  const changed = given.data ?? {}
   return (
     <Card title={ofThisNode('Flags')}>
       <div class="row status-tools">
         <Search label="Search flags" value={search} onChange={set} />
-        <span class="dim">
-          <Badge tone="info">set</Badge> marks flags that were given on the command line.
-        </span>
+        {given.data && (
+          <span class="dim">
+            <Badge tone="info">set</Badge> marks flags that were given on the command line.
+          </span>
+        )}
       </div>
+      {!asked.error && <Failure error={given.error} />}
       <Loaded asked={asked}>
         {(flags) => {
           const rows = Object.entries(flags).filter(([name, value]) => has(`--${name} ${value}`, search))

@@ -1,9 +1,10 @@
 import type { ComponentChildren } from 'preact'
 import { Refusal } from '../app/api'
 import { type Asked, useAsk } from '../app/asked'
+import { Loaded } from '../app/parts'
 import { useSetting, utc } from '../app/settings'
 import { ago, showSpan, showTime } from '../app/time'
-import { ifAllowed, may } from '../app/user'
+import { ifAllowed, may, user } from '../app/user'
 import { Card, EmptyState } from '../ui/card'
 import { Meter } from '../ui/marks'
 import { showBytes } from './bytes'
@@ -42,6 +43,8 @@ interface Replay {
   percent?: number
   remainingSeconds?: number
 }
+
+const builtIn = { url: 'The built-in Alertmanager' }
 
 const time = (text: string) => {
   const ms = Date.parse(text)
@@ -89,7 +92,7 @@ export function Status() {
           ['Prometheus API', b.version],
         ]}
       </Part>
-      <Part title="Go runtime" asked={{ ...runtime, error: undefined }}>
+      <Part title="Go runtime" asked={runtime}>
         {(r) => [
           ['Goroutines', r.goroutineCount],
           ['GOMAXPROCS', r.GOMAXPROCS],
@@ -100,7 +103,7 @@ export function Status() {
       </Part>
       <Part title="Alertmanagers" asked={receivers}>
         {(a) => [
-          ['Active', <Addresses urls={a.activeAlertmanagers} />],
+          ['Active', <Addresses urls={user.notifies ? [builtIn, ...a.activeAlertmanagers] : a.activeAlertmanagers} />],
           ['Dropped by relabeling', <Addresses urls={a.droppedAlertmanagers} />],
         ]}
       </Part>
@@ -122,15 +125,10 @@ function Starting({ children }: { children: ComponentChildren }) {
 
 /** Part is a table of names and values. */
 function Part<T>({ title, asked, children }: { title: string; asked: Asked<T>; children: (data: T) => [string, ComponentChildren][] }) {
-  if (!asked.loading && !asked.data && !asked.error) return null // The user may not request it.
+  if (!asked.loading && !asked.last && !asked.error) return null // The user may not request it.
   return (
     <Card title={title}>
-      {asked.error && (
-        <p role="alert" class="notice bad">
-          {asked.error.message}
-        </p>
-      )}
-      {asked.data && <Facts label={title} rows={children(asked.data)} />}
+      <Loaded asked={asked}>{(data) => <Facts label={title} rows={children(data)} />}</Loaded>
     </Card>
   )
 }

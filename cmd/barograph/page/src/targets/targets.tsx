@@ -6,7 +6,7 @@ import { Rows, type Column, type Row } from '../app/rows'
 import { showSpan } from '../app/time'
 import { inCluster } from '../app/user'
 import { finder } from '../app/words'
-import { useTold } from '../cluster/told'
+import { useProblems } from '../cluster/problemlist'
 import { took } from '../rules/rules'
 import { Snippet } from '../status/snippet'
 import { EmptyState } from '../ui/card'
@@ -38,7 +38,7 @@ const discoveryProblems = ['discovery-fails', 'discovery-not-built', 'target-fil
 /** Targets lists what is scraped, and what relabelling dropped where a search finds nothing else. */
 export function Targets() {
   // A job whose discovery fails may have no target that could show the error.
-  const failures = useTold().problems?.filter((p) => discoveryProblems.includes(p.id)) ?? []
+  const failures = useProblems().data?.filter((p) => discoveryProblems.includes(p.id)) ?? []
   return (
     <>
       {failures.map((p) => (
