@@ -210,11 +210,15 @@ func TestImportFlagsOfDirectories(t *testing.T) {
 
 func TestImportOfADirectoryMakesNoSecondCopy(t *testing.T) {
 	testenv.Long(t)
+	importOfADirectoryMakesNoSecondCopy(t, oneNode)
+}
+
+func importOfADirectoryMakesNoSecondCopy(t *testing.T, deploy deployment) {
 	seven := func(int) float64 { return 7 }
 	from := time.Now().Add(-time.Hour).Truncate(time.Minute)
 	dir := t.TempDir()
 	addBlock(t, dir, every15s(from, 30*time.Minute, seven, "__name__", "sessions", "instance", "app"))
-	p := serving(t, t.TempDir())
+	p := deploy(t)
 	p.remoteWrite(every15s(from.Add(20*time.Minute), 20*time.Minute, seven, "__name__", "sessions", "cluster", "dc1", "instance", "app"))
 	sessionsAfter := func(d time.Duration) []string { return p.valuesAt("sum(sessions)", from.Add(d)) }
 

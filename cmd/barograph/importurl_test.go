@@ -192,8 +192,12 @@ func TestImportSaysThatItRetries(t *testing.T) {
 	require.Regexp(t, "warning: .*starting.*; retrying", errOut)
 }
 
-// An import keeps the external labels with which the source's series have already arrived, and only those.
 func TestImportContinuesTheSeriesOfRemoteWrite(t *testing.T) {
+	importContinuesTheSeriesOfRemoteWrite(t, oneNode)
+}
+
+// An import keeps the external labels with which the source's series have already arrived, and only those.
+func importContinuesTheSeriesOfRemoteWrite(t *testing.T, deploy deployment) {
 	config := filepath.Join(t.TempDir(), "prometheus.yml")
 	require.NoError(t, os.WriteFile(config, []byte("global: {external_labels: {cluster: dc1, env: prod, replica: a}}"), 0o600))
 	from := serving(t, t.TempDir(), "--config.file="+config)
@@ -218,7 +222,7 @@ func TestImportContinuesTheSeriesOfRemoteWrite(t *testing.T) {
 		"on request":       {onServer: `sessions{instance="app",cluster="dc1"}`, want: bare, series: "2", flags: []string{"--no-keep-external-labels"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			to := serving(t, t.TempDir())
+			to := deploy(t)
 			put(to, c.onServer)
 			for range 2 {
 				to.mustImport(append(c.flags, "--match=sessions", from.url)...)

@@ -65,6 +65,14 @@ func serving(t *testing.T, dir string, args ...string) *process {
 // started runs a command line that starts a node, and waits until that is ready.
 func started(t *testing.T, args ...string) *process {
 	t.Helper()
+	p := launched(t, args...)
+	require.Eventually(t, func() bool { return p.get("/-/ready") != "" }, patience, 5*time.Millisecond, "%s", p.log)
+	return p
+}
+
+// launched is started without the wait.
+func launched(t *testing.T, args ...string) *process {
+	t.Helper()
 	addr := loopback.Address()
 	p := &process{
 		t: t, log: &syncBuffer{}, url: "http://" + addr, done: make(chan struct{}),
@@ -82,7 +90,6 @@ func started(t *testing.T, args ...string) *process {
 		<-p.done
 		p.client.CloseIdleConnections()
 	})
-	require.Eventually(t, func() bool { return p.get("/-/ready") != "" }, patience, 5*time.Millisecond, "%s", p.log)
 	return p
 }
 

@@ -15,6 +15,10 @@ import (
 func TestCommandsCheckTheSizeLimit(t *testing.T) {
 	testenv.Long(t)
 	testenv.NoRace(t)
+	commandsCheckTheSizeLimit(t, oneNode)
+}
+
+func commandsCheckTheSizeLimit(t *testing.T, deploy deployment) {
 	const days, perDay = 10, 5000
 	var text strings.Builder
 	for day := range days {
@@ -35,7 +39,7 @@ func TestCommandsCheckTheSizeLimit(t *testing.T) {
 		"server":  {"import", "--match=roots", from.url},
 		"restore": {"restore", "--from=" + backups},
 	} {
-		small := serving(t, t.TempDir(), "--storage.retention-size=150KB")
+		small := deploy(t, "--storage.retention-size=150KB")
 		code, _, errOut := do(append(args, "--url="+small.url)...)
 		require.Equal(t, 1, code, name)
 		require.Contains(t, errOut, "size limit has no room for samples from "+daysAgo(2+days).Format(time.DateOnly), name)
