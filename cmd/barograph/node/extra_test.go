@@ -162,6 +162,10 @@ func TestNarrowedRoutesAreScoped(t *testing.T) {
 // Only remote write and OTLP can come from an HA pair. In all other sources, the same labels are ordinary ones.
 func TestOnlySendersFormPairs(t *testing.T) {
 	const exposition = `%s{cluster="pg",replica="r1"} 1` + "\n" + `%[1]s{cluster="pg",replica="r2"} 900` + "\n"
+	// The offset spares the eight seconds for which an evaluation waits for late samples.
+	const group = `{name: db, interval: 1s, query_offset: 8s, rules: [
+  {record: recorded, expr: vector(1), labels: {cluster: pg, replica: r1}},
+  {record: recorded, expr: vector(900), labels: {cluster: pg, replica: r2}}]}`
 	target := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "text/plain; version=0.0.4")
 		fmt.Fprintf(w, exposition, "scraped")
@@ -173,7 +177,7 @@ func TestOnlySendersFormPairs(t *testing.T) {
 	inBothModes(t, text, func(t *testing.T, r *running) {
 		r.do(http.MethodPost, "/api/v1/import/prometheus", fmt.Sprintf(exposition, "imported"))
 		r.do(http.MethodPut, "/metrics/job/db", fmt.Sprintf(exposition, "pushed"))
-		r.do(http.MethodPost, "/config/v1/rules/db", "{name: db, interval: 1s, rules: [{record: recorded, expr: imported}]}")
+		r.do(http.MethodPost, "/config/v1/rules/db", group)
 		for _, replica := range []string{"r1", "r2"} {
 			r.writeOne("", []string{"__name__", "backfilled", "cluster", "pg", "replica", replica}, remotewrite.ImportHeader, "true")
 			eventually(t, func() bool {
