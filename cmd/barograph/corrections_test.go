@@ -93,10 +93,23 @@ func TestCorrectionsAreStoredOrFail(t *testing.T) {
 	}
 }
 
+func TestCorrectionsInACluster(t *testing.T) {
+	testenv.Long(t)
+	testenv.NoRace(t)
+	p := threeNodes(t, "--web.enable-admin-api")
+	from := time.Now().Add(-time.Hour)
+	load := func(value int) []string {
+		return []string{"import", "--url=" + p.url, pricesFrom(t, "price", from, value)}
+	}
+	p.requireCorrection("price", load(500), load(5))
+}
+
 func TestBackfillWithFewerResults(t *testing.T) {
 	testenv.Long(t)
 	testenv.NoRace(t)
-	serving(t, t.TempDir(), "--web.enable-admin-api").requireFewerResultsAreNoticed()
+	for name, start := range map[string]deployment{"standalone": oneNode, "cluster": threeNodes} {
+		t.Run(name, func(t *testing.T) { start(t, "--web.enable-admin-api").requireFewerResultsAreNoticed() })
+	}
 }
 
 // requireFewerResultsAreNoticed backfills two rules of one metric for ten minutes, and then corrects one so that it has one series less.

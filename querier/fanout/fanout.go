@@ -194,10 +194,12 @@ func (f *Fanout) Metadata(ctx context.Context, v plan.View) ([]frame.Metadata, e
 		})
 	}
 	wait.Wait()
-	if final, ok := errors.AsType[*finalError](errors.Join(errs...)); ok {
+
+	err := errors.Join(errs...)
+	if final, ok := errors.AsType[*finalError](err); ok {
 		return nil, final.err
 	}
-	if err := errors.Join(errs...); !slices.Contains(errs, nil) || errors.Is(err, panics.Err) {
+	if !slices.Contains(errs, nil) || errors.Is(err, panics.Err) {
 		return nil, err
 	}
 	if len(nodes) == 1 {
