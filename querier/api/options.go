@@ -70,7 +70,7 @@ type Options struct {
 	// OnRead is called with what a request reads, except for the queries that the Engine reports itself; may be nil.
 	OnRead func(context.Context, []selectors.Read)
 	// Usage reports which metrics are read, for the context's user; may be nil.
-	Usage func(ctx context.Context, window time.Duration, limit int) (*usage.Report, error)
+	Usage func(context.Context, usage.Request) (*usage.Report, error)
 
 	// ExternalLabels are added to federated and remotely read series; nil is none.
 	ExternalLabels func() labels.Labels

@@ -31,7 +31,7 @@ func (a *API) statusUsage(r request) (response, error) {
 			return response{}, failf(badData, "window must be a positive duration, such as 30d")
 		}
 	}
-	report, err := a.opts.Usage(r.Context(), window, limit)
+	report, err := a.opts.Usage(r.Context(), usage.Request{Window: window, Limit: limit, Search: r.value("search")})
 	return response{data: report}, err
 }
 

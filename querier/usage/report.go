@@ -32,7 +32,7 @@ type Report struct {
 	Since time.Time `json:"since,omitzero"`
 	// Doubt says why no metric can be called unused; it is empty if they can.
 	Doubt string `json:"doubt,omitempty"`
-	// Series and UnusedSeries count those of all metrics, and TotalMetrics the metrics before the limit.
+	// Series and UnusedSeries count those of all metrics, and TotalMetrics the metrics before the search and the limit.
 	Series       uint64 `json:"series"`
 	UnusedSeries uint64 `json:"unusedSeries"`
 	TotalMetrics int    `json:"totalMetrics"`

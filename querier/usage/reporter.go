@@ -59,6 +59,7 @@ type builder struct {
 	opts        *Reporter
 	user        *scope.Scope
 	regionLabel string
+	search      string // in lower case
 
 	metrics []*Metric
 	// byName also has the names that a histogram may have, but has no series of.
@@ -67,8 +68,19 @@ type builder struct {
 	patterns map[pattern]bool
 }
 
-// Report returns the report for the context's user, with up to limit metrics. Queries count if they were made within window.
-func (r *Reporter) Report(ctx context.Context, window time.Duration, limit int) (*Report, error) {
+// Request says what a report is about.
+type Request struct {
+	// Window is how far back queries count.
+	Window time.Duration
+	// Limit is the largest number of metrics to list.
+	Limit int
+	// Search limits the list and the suggestions to metrics that have it in one of their names, in any case. It does not change the
+	// totals.
+	Search string
+}
+
+// Report returns the report for the context's user.
+func (r *Reporter) Report(ctx context.Context, req Request) (*Report, error) {
 	counts, err := r.Count(ctx, nil)
 	if err != nil {
 		return nil, err
@@ -82,18 +94,19 @@ func (r *Reporter) Report(ctx context.Context, window time.Duration, limit int) 
 		return nil, err
 	}
 	b.group(counts)
+	b.search = strings.ToLower(req.Search)
 	report, now := &Report{TotalMetrics: len(b.metrics), Metrics: []Metric{}}, r.Counter.opts.Now()
 	counted, since, complete := r.Counter.gather(ctx)
 	report.Doubt = r.doubt(since, complete)
 	if since != 0 {
-		report.Since = time.Unix(max(since, now.Add(-window).Unix()), 0).UTC()
+		report.Since = time.Unix(max(since, now.Add(-req.Window).Unix()), 0).UTC()
 	}
-	recent := now.Add(-window).Truncate(time.Second) // Nodes count before the cluster begins to.
+	recent := now.Add(-req.Window).Truncate(time.Second) // Nodes count before the cluster begins to.
 	b.addQueries(counted, recent)
 	if err := b.addReaders(ctx, report, now); err != nil {
 		return nil, err
 	}
-	report.Doubt = cmp.Or(report.Doubt, tooEarly(now.Sub(time.Unix(since, 0)), window))
+	report.Doubt = cmp.Or(report.Doubt, tooEarly(now.Sub(time.Unix(since, 0)), req.Window))
 	older, err := r.Names(ctx, now.Add(-2*newFor).UnixMilli(), now.Add(-newFor).UnixMilli(), nil)
 	if err != nil {
 		return nil, err
@@ -110,12 +123,13 @@ func (r *Reporter) Report(ctx context.Context, window time.Duration, limit int) 
 	if report.Suggestions, err = b.suggest(ctx, counts); err != nil {
 		return nil, err
 	}
+	b.metrics = slices.DeleteFunc(b.metrics, func(m *Metric) bool { return !b.isSought(m) })
 	order := []Status{Unused, Unknown, Used}
 	slices.SortFunc(b.metrics, func(x, y *Metric) int {
 		return cmp.Or(slices.Index(order, x.Status)-slices.Index(order, y.Status), cmp.Compare(y.Series, x.Series), cmp.Compare(x.Name, y.Name))
 	})
 	bytes = 0
-	for _, m := range b.metrics[:min(len(b.metrics), limit)] {
+	for _, m := range b.metrics[:min(len(b.metrics), req.Limit)] {
 		report.Metrics = append(report.Metrics, *m)
 		for _, name := range slices.Concat(m.Rules.Names, m.Dashboards.Names, m.Patterns.Names) {
 			bytes += 8 * int64(len(name))
@@ -175,6 +189,11 @@ func (m *Metric) status(recent time.Time, doubt bool) Status {
 	return Unused
 }
 
+// isSought reports whether a metric matches the request's search.
+func (b *builder) isSought(m *Metric) bool {
+	return slices.ContainsFunc(m.names(), func(name string) bool { return strings.Contains(strings.ToLower(name), b.search) })
+}
+
 // names returns the names of the metric's series.
 func (m *Metric) names() []string {
 	if m.Members != nil {
@@ -218,6 +237,9 @@ func (b *builder) group(counts []cardinality.Ranked) {
 			if b.byName[name+suffix] == nil {
 				b.byName[name+suffix] = m
 			}
+		}
+		if len(m.Members) == 1 { // A name such as s3_bucket makes no histogram by itself.
+			m.Name, m.Members = m.Members[0], nil
 		}
 	}
 }

@@ -91,7 +91,7 @@ func anyOf(name string, sets []labels.Labels) *labels.Matcher {
 	return m
 }
 
-// droppable records the source of some series, and returns those of unused metrics that relabeling can drop.
+// droppable records the source of some series, and returns those of the unused metrics of the search that relabeling can drop.
 func (b *builder) droppable(counts map[string]uint64, from Source) map[string]uint64 {
 	unused := map[string]uint64{}
 	for name, n := range counts {
@@ -103,7 +103,7 @@ func (b *builder) droppable(counts map[string]uint64, from Source) map[string]ui
 			source = Recorded
 		case from == Scraped && slices.Contains(aboutScrapes, name):
 			source = Internal
-		case from != Internal && m.Status == Unused:
+		case from != Internal && m.Status == Unused && b.isSought(m):
 			unused[name] = n
 		}
 		if at, found := slices.BinarySearch(m.Sources, source); !found {

@@ -34,6 +34,8 @@ type Installation struct {
 	AlertmanagerURL string `json:"alertmanagerUrl,omitempty"`
 	// Notifies is set if the node has the built-in Alertmanager.
 	Notifies bool `json:"notifies,omitempty"`
+	// AdminAPI is set if the node was started with --web.enable-admin-api.
+	AdminAPI bool `json:"adminApi,omitempty"`
 }
 
 // Site says where the node belongs. A standalone node has no cluster.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"math"
 	"reflect"
-	"time"
 
 	"github.com/prometheus/prometheus/model/relabel"
 
@@ -42,7 +41,7 @@ func (s *stack) openUsage() *usage.Counter {
 }
 
 // reportUsage returns the function that reports which metrics are read.
-func (s *stack) reportUsage(c *usage.Counter) func(context.Context, time.Duration, int) (*usage.Report, error) {
+func (s *stack) reportUsage(c *usage.Counter) func(context.Context, usage.Request) (*usage.Report, error) {
 	s.dashboards = dashboards.New(func() string { return s.file.Load().DashboardFolder() })
 	n := readers.Node{
 		Engine: s.engine, Groups: func() []ruler.GroupStatus { return s.ruling.Load().Status() }, Dashboards: s.dashboards,

@@ -240,6 +240,27 @@ func TestPendingRetentionRules(t *testing.T) {
 	require.NotContains(t, names(), `"a"`, "longer rules bring nothing back")
 }
 
+func TestUsageSearch(t *testing.T) {
+	t.Parallel()
+	r := start(t, countingConfig(t, noSelfScrape))
+	r.ok(http.MethodPost, "/api/v1/import/prometheus", "Shop_orders 1\ns3_bucket 1\nlatency_bucket{le=\"1\"} 1\nlatency_sum 1\nlatency_count 1\n")
+	r.usage()
+
+	for search, want := range map[string]struct{ metric, regex string }{
+		"shop_O":      {"Shop_orders", "Shop_orders"},
+		"s3":          {"s3_bucket", "s3_bucket"},
+		"latency_sum": {"latency", "latency_bucket|latency_count|latency_sum"}, // A histogram is dropped as a whole.
+	} {
+		var answer struct{ Data usage.Report }
+		require.NoError(t, json.Unmarshal([]byte(r.ok(http.MethodGet, usage.Path+"?search="+search, "")), &answer))
+		require.Len(t, answer.Data.Metrics, 1, search)
+		require.Equal(t, want.metric, answer.Data.Metrics[0].Name)
+		require.Len(t, answer.Data.Suggestions, 1, search)
+		require.Contains(t, answer.Data.Suggestions[0].YAML, fmt.Sprintf("regex: %q", want.regex))
+		require.EqualValues(t, 5, answer.Data.UnusedSeries, "the totals are those of all metrics")
+	}
+}
+
 func TestNewMetricIsNotUnused(t *testing.T) {
 	t.Parallel()
 	r := start(t, countingConfig(t, noSelfScrape))

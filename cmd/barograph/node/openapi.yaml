@@ -1170,6 +1170,7 @@ paths:
       parameters:
       - {name: window, in: query, description: 'How far back queries count. No metric is unused until they have been counted for a day, or for a shorter window. Default: 90d.', schema: {type: string}}
       - {name: limit, in: query, description: 'Number of metrics to list. Default: 1000.', schema: {type: integer, minimum: 1, maximum: 50000}}
+      - {name: search, in: query, description: 'Limits the list and the rules to metrics with this text in a name, in any case.', schema: {type: string}}
       responses:
         '200':
           description: The report.
@@ -1193,6 +1194,7 @@ paths:
               properties:
                 window: {type: string}
                 limit: {type: string}
+                search: {type: string}
       responses:
         '200':
           description: The report.
@@ -1350,6 +1352,7 @@ paths:
                               items: {type: object, required: [resolutionSeconds, seconds], properties: {resolutionSeconds: {type: number}, seconds: {type: number}}}
                         alertmanagerUrl: {type: string, description: Where browsers reach Alertmanager.}
                         notifies: {type: boolean, description: The node has the built-in Alertmanager.}
+                        adminApi: {type: boolean, description: The node was started with --web.enable-admin-api.}
         default: {$ref: '#/components/responses/Error'}
 
   /api/v1/status/problems:

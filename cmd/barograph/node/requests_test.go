@@ -116,7 +116,7 @@ var requests = []request{
 	{path: "/api/v1/status/remote_write"},
 	{path: "/api/v1/status/overview"},
 	{path: "/api/v1/status/replication"},
-	{path: "/api/v1/status/usage?window=1d&limit=100"},
+	{path: "/api/v1/status/usage?window=1d&limit=100&search=up"},
 	{path: "/api/v1/status/usage", form: "window=1d"},
 	{path: "/api/v1/status/retention"},
 	{path: "/api/v1/status/retention/preview", form: "match[]=up&keep[]=1d"},

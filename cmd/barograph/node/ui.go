@@ -58,6 +58,7 @@ func (n *Node) installation(s *userscope.Scope) access.Installation {
 		Retention:       &access.Retention{RawSeconds: time.Duration(retention.Time).Seconds()},
 		AlertmanagerURL: f.AlertmanagerURL(),
 		Notifies:        n.alertmanager != nil,
+		AdminAPI:        n.cfg.Web.EnableAdminAPI,
 	}
 	for _, t := range retention.Tiers.Options() {
 		if t.Retention > 0 {
