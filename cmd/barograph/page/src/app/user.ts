@@ -24,6 +24,8 @@ export interface User {
   alertmanagerUrl?: string
   /** Set if the node has the built-in Alertmanager. */
   notifies?: boolean
+  /** Set if the node was started with --web.enable-admin-api. */
+  adminApi?: boolean
   name?: string
   roles?: string[]
   /** A selector. It is empty if the user sees all series. */

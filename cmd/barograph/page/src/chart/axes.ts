@@ -31,6 +31,24 @@ export function shortTimeLabels(times: number[], apart: number): string[] {
   })
 }
 
+/** timeSpace returns the least distance between the ticks of a time axis, in pixels. Finer ticks have longer labels. */
+export function timeSpace(pixelsPerSecond: number): number {
+  const [minutes, seconds, milliseconds] = [52, 72, 100]
+  // The longest intervals whose labels have milliseconds and seconds are half a second and half a minute.
+  if (pixelsPerSecond * 0.5 >= seconds) return milliseconds
+  return pixelsPerSecond * 30 >= minutes ? seconds : minutes
+}
+
+/** unclipped labels the ticks, and leaves out a label at either end that does not fit. The first one that is left gets the date. */
+export function unclipped(times: number[], label: (times: number[]) => string[], fits: (time: number, text: string) => boolean): string[] {
+  const skipped = fits(times[0] ?? 0, label(times)[0] ?? '') ? 0 : 1
+  const labels = label(times.slice(skipped))
+  return times.map((time, i) => {
+    const text = labels[i - skipped] ?? ''
+    return fits(time, text) ? text : ''
+  })
+}
+
 // A threshold is on the graph unless it would press the lines into less than a hundredth of its height.
 const leastShare = 0.01
 

@@ -2,7 +2,7 @@ import uPlot from 'uplot'
 import 'uplot/dist/uPlot.min.css'
 import { utc } from '../app/settings'
 import { axisLabels, axisTicks, format } from '../units/units'
-import { logTicks, shortTimeLabels, timeLabels } from './axes'
+import { logTicks, shortTimeLabels, timeLabels, timeSpace, unclipped } from './axes'
 import { drawable } from './lines'
 import type { Look } from './look'
 import { dotPlace, type Place, paintArea, paintOver, paintTrace, paintUnder, placeOf } from './paint'
@@ -68,14 +68,7 @@ export class Plot {
         scales: { x: { time: true, range: () => span }, y: { range: () => left.range }, right: { range: () => (right ?? left).range } },
         series: [{}, {}, { scale: 'right' }],
         axes: [
-          {
-            ...this.axis(),
-            // Graphs of the same width get the same ticks, however wide their value labels are.
-            space: (u, _, min, max, inner) =>
-              (max - min < 30e3 ? 84 : max - min < 5 * 60e3 ? 64 : 52) * Math.max(0.8, inner / (u.width - usualMargins)),
-            size: (u) => (u.height < lowHeight ? 24 : 40),
-            values: (u, at, _, __, apart) => (u.height < lowHeight ? shortTimeLabels : timeLabels)(at, apart),
-          },
+          this.timeAxis(span),
           this.valueAxis(left),
           ...(right ? [{ ...this.valueAxis(right), scale: 'right', side: 1, grid: { show: false } }] : []),
         ],
@@ -145,6 +138,30 @@ export class Plot {
     return { font: `11px ${font}`, stroke: dim, gap: 6, grid: { stroke: line, width: 1 }, ticks: { show: false } }
   }
 
+  private timeAxis([from, to]: [number, number]): uPlot.Axis {
+    const font = `11px ${this.look.font}`
+    const fits = (u: uPlot, time: number, text: string) => {
+      const centre = (u.bbox.left + ((time - from) / (to - from)) * u.bbox.width) / uPlot.pxRatio
+      const half = widest(u.ctx, font, text.split('\n')) / 2
+      return centre >= half && centre + half <= u.width
+    }
+    return {
+      ...this.axis(),
+      // Graphs of the same width get the same ticks, however wide their value labels are.
+      space: (u, _, __, ___, inner) => {
+        const usual = u.width - usualMargins
+        return timeSpace((usual * 1000) / (to - from)) * Math.max(0.8, inner / usual)
+      },
+      size: (u) => (u.height < lowHeight ? 24 : 40),
+      values: (u, at, _, __, apart) =>
+        unclipped(
+          at,
+          (times) => (u.height < lowHeight ? shortTimeLabels : timeLabels)(times, apart),
+          (time, text) => fits(u, time, text),
+        ),
+    }
+  }
+
   private valueAxis({ range, unit, label, integers, log }: Axis): uPlot.Axis {
     const { heat } = this.sheet
     const font = `11px ${this.look.font}`
@@ -166,10 +183,7 @@ export class Plot {
         return log ? at.map((v) => format(log.base ** (log.low + v), unit)) : axisLabels(at, range, unit)
       },
       size: (u, labels) => {
-        u.ctx.save()
-        u.ctx.font = font
-        const width = Math.max(20, ...(labels ?? []).map((text) => u.ctx.measureText(text).width))
-        u.ctx.restore()
+        const width = Math.max(20, widest(u.ctx, font, labels ?? []))
         return Math.min(Math.ceil(width) + 10, Math.floor(u.width / 2.5))
       },
     }
@@ -309,6 +323,15 @@ export class Plot {
     ctx.lineWidth = 1.5 * p.px
     ctx.stroke()
   }
+}
+
+/** widest returns the width of the longest text, in CSS pixels. */
+function widest(ctx: CanvasRenderingContext2D, font: string, texts: string[]): number {
+  ctx.save()
+  ctx.font = font
+  const width = Math.max(0, ...texts.map((text) => ctx.measureText(text).width))
+  ctx.restore()
+  return width
 }
 
 /** ends are the ends of rows that get a label on an axis so many pixels high. */

@@ -1,13 +1,13 @@
 import { useEffect, useMemo, useState } from 'preact/hooks'
-import { useAsk } from '../app/asked'
+import { type Asked, useAsk } from '../app/asked'
 import { Loaded } from '../app/parts'
 import { go, hrefTo, usePlace } from '../app/place'
-import { Card, EmptyState, Stat } from '../ui/card'
+import { Card, EmptyState, Loading, Stat } from '../ui/card'
 import { Segmented } from '../ui/controls'
 import { Icon } from '../ui/icon'
 import { count } from './amounts'
 import './cardinality.css'
-import { compare, type Compared, dayOf, difference, grown, narrowed, type Ranked } from './ranking'
+import { type Compared, type Count, compare, dayOf, difference, grown, isDay, narrowed, type Ranked } from './ranking'
 import { Usage } from './usage'
 
 interface Stats {
@@ -17,7 +17,10 @@ interface Stats {
   seriesCountByLabelValuePair: Ranked[]
 }
 
-const most = 1000 // lines of each ranking that are asked for, so that two days can be compared
+type Sort = 'series' | 'change'
+
+// The number of lines that are requested for each ranking. What has changed most may be far down, so that order takes all that a node sends.
+const limits: Record<Sort, number> = { series: 1000, change: 50_000 }
 // The number of rows that a ranking shows at first, and that each click adds.
 const [firstRows, moreRows] = [10, 20]
 
@@ -51,13 +54,15 @@ function Rankings() {
   const { params } = usePlace()
   const match = params.get('match') ?? ''
   const today = dayOf(Date.now())
-  const day = /^\d{4}-\d\d-\d\d$/.test(params.get('day') ?? '') ? params.get('day')! : today
+  const day = params.get('day') || today // The node says what is wrong with an invalid one.
   const sort = params.get('sort') === 'change' ? 'change' : 'series'
-  const of = (day: string) => ({ day, limit: most, 'match[]': match || undefined })
+  const of = (day: string) => ({ day, limit: limits[sort], 'match[]': match || undefined })
   const now = useAsk<Stats>('api/v1/status/tsdb', of(day))
-  const before = useAsk<Stats>(now.data ? 'api/v1/status/tsdb' : undefined, of(dayOf(Date.parse(day), -1)))
+  const dayBefore = now.data && isDay(day) ? dayOf(Date.parse(day), -1) : undefined
+  const before = useAsk<Stats>(dayBefore && 'api/v1/status/tsdb', of(dayBefore ?? ''))
+  const obstacle = whyNotComparable(now, before)
   // Against a day without series, everything would count as growth.
-  const baseline = before.data?.headStats.numSeries ? before.data : undefined
+  const baseline = !obstacle && before.data?.headStats.numSeries ? before.data : undefined
   const link = (change: { match?: string; day?: string; sort?: string }) => {
     const all = { match, day: day === today ? '' : day, sort: sort === 'series' ? '' : sort, ...change }
     return Object.fromEntries(Object.entries(all).filter(([, v]) => v))
@@ -86,16 +91,18 @@ function Rankings() {
       <Loaded asked={now}>
         {(stats) => (
           <>
-            {before.error && <p class="notice warn">The previous day could not be loaded: {before.error.message}</p>}
-            <Totals now={stats} before={before.loading ? undefined : baseline} when={day === today ? 'So far today (UTC)' : `On ${day} (UTC)`} />
+            {obstacle && <p class="notice warn">{obstacle}{sort === 'change' && ' The largest come first instead.'}</p>}
+            <Totals now={stats} before={baseline} when={day === today ? 'So far today (UTC)' : `On ${day} (UTC)`} />
             {stats.headStats.numSeries === 0 && !before.data?.headStats.numSeries ? (
               <Card>
                 <EmptyState icon="search" title={match ? 'No series match this selector on this day.' : 'There are no series on this day.'}>
                   {match ? 'Clear the selector, or choose another day.' : 'Choose another day.'}
                 </EmptyState>
               </Card>
+            ) : sort === 'change' && before.loading ? (
+              <Loading />
             ) : (
-              <div class="grid cardinality" aria-busy={now.loading}>
+              <div class="grid cardinality">
                 <Ranking title="Metric" heading="Series by metric" unit="Series" now={stats.seriesCountByMetricName} before={baseline?.seriesCountByMetricName} sort={sort} to={(name) => hrefTo(page, link({ match: narrowed(match, '__name__', name) }))} />
                 <Ranking
                   title="Label"
@@ -116,22 +123,30 @@ function Rankings() {
   )
 }
 
+/** whyNotComparable says why a comparison of two days would show changes that have not happened. */
+function whyNotComparable(now: Asked<Stats>, before: Asked<Stats>): string | undefined {
+  if (before.error) return `The previous day could not be loaded: ${before.error.message}`
+  if (now.warnings?.length) return 'These figures are incomplete, so they are not compared with the previous day.'
+  if (before.warnings?.length) return `The figures of the previous day are incomplete: ${before.warnings.join('; ')}`
+  return undefined
+}
+
 /** Day chooses a day. It is a text field because a date field does not show ISO dates in most locales. */
 function Day({ day, today, onChange }: { day: string; today: string; onChange(day: string): void }) {
   const [text, setText] = useState(day)
   useEffect(() => setText(day), [day])
-  const valid = (typed: string) => Date.parse(typed) >= 0 && dayOf(Date.parse(typed)) === typed && typed <= today
+  const valid = (typed: string) => isDay(typed) && typed <= today
   const type = (typed: string) => {
     setText(typed)
     if (valid(typed)) onChange(typed)
   }
   return (
     <div class="joined cardinality-day">
-      <button type="button" class="square" aria-label="Previous day" onClick={() => onChange(dayOf(Date.parse(day), -1))}>
+      <button type="button" class="square" aria-label="Previous day" disabled={!isDay(day)} onClick={() => onChange(dayOf(Date.parse(day), -1))}>
         <Icon name="left" />
       </button>
       <input aria-label="Day (UTC)" placeholder="YYYY-MM-DD" value={text} aria-invalid={!valid(text)} onInput={(e) => type(e.currentTarget.value)} onBlur={() => setText(day)} />
-      <button type="button" class="square" aria-label="Next day" disabled={day >= today} onClick={() => onChange(dayOf(Date.parse(day), 1))}>
+      <button type="button" class="square" aria-label="Next day" disabled={!isDay(day) || day >= today} onClick={() => onChange(dayOf(Date.parse(day), 1))}>
         <Icon name="right" />
       </button>
     </div>
@@ -167,18 +182,18 @@ interface RankingProps {
   unit: string
   now: Ranked[]
   before?: Ranked[]
-  sort: 'series' | 'change'
+  sort: Sort
   to: (name: string) => string
 }
 
 function Ranking({ heading, title, unit, now, before, sort, to }: RankingProps) {
   const [shown, show] = useState(firstRows)
   const ranked = useMemo(() => {
-    const all = compare(now, before, most).filter((r) => !r.name.startsWith('__name__='))
+    const all = compare(now, before, limits[sort]).filter((r) => !r.name.startsWith('__name__='))
     return sort === 'change' ? grown(all) : all
   }, [now, before, sort])
   const lines = ranked.slice(0, shown)
-  const size = (r: Compared) => (sort === 'change' ? Math.abs(difference(r)) : r.value)
+  const size = (r: Compared) => (sort === 'change' && before ? Math.abs(difference(r)) : r.now.value)
   const largest = Math.max(1, ...lines.map(size))
   return (
     <Card title={heading}>
@@ -197,9 +212,9 @@ function Ranking({ heading, title, unit, now, before, sort, to }: RankingProps) 
               <td style={{ '--share': `${(100 * size(r)) / largest}%` }}>
                 <a href={to(r.name)}>{r.name.split(/(?<=_)/).map((word) => [word, <wbr />])}</a>
               </td>
-              <td class="number">{r.few ? 'few' : count(r.value)}</td>
-              {before && <td class="number dim">{known(r)}</td>}
-              {before && <td class={`number ${surged(r) ? 'warn' : 'dim'}`}>{r.before !== undefined && signed(difference(r))}</td>}
+              <td class="number">{showCount(r.now)}</td>
+              {r.before && <td class="number dim">{showCount(r.before)}</td>}
+              {r.before && <td class={`number ${surged(r) ? 'warn' : 'dim'}`}>{showChange(r)}</td>}
             </tr>
           ))}
         </tbody>
@@ -214,8 +229,14 @@ function Ranking({ heading, title, unit, now, before, sort, to }: RankingProps) 
 }
 
 /** surged reports whether growth deserves attention: by a fifth, and by more than a handful. */
-const surged = (r: Compared) => difference(r) >= Math.max(10, (r.before ?? 0) / 5)
+const surged = (r: Compared) => difference(r) >= Math.max(10, (r.before?.value ?? 0) / 5)
 
-const known = (r: Compared) => (r.before === undefined ? 'few' : count(r.before))
+const showCount = ({ value, atMost }: Count) => (atMost ? '≤\u00a0' : '') + count(value)
+
+function showChange(r: Compared): string {
+  const change = difference(r)
+  if (!r.now.atMost && !r.before?.atMost) return signed(change)
+  return change ? `${change > 0 ? '≥' : '≤'}\u00a0${signed(change)}` : 'unknown'
+}
 
 const signed = (n: number) => (n > 0 ? '+' : n < 0 ? '−' : '') + count(Math.abs(n))

@@ -25,6 +25,14 @@ test('each metric has an expression for its type', () => {
   expect(expressionOf({ name: 'http.requests', names: ['http.requests'], type: 'counter' })).toBe('rate({"http.requests"}[5m])')
 })
 
+test('a name that ends with _bucket makes no histogram by itself', () => {
+  const gauge = [{ type: 'gauge', help: '', unit: '' }]
+  const shown = (...args: Parameters<typeof metricsOf>) => metricsOf(...args).map((m) => [m.name, m.type, expressionOf(m)])
+  expect(shown(['s3_bucket'], { s3_bucket: gauge })).toEqual([['s3_bucket', 'gauge', 's3_bucket']])
+  expect(shown(['s3', 's3_bucket'], {})).toEqual([['s3', '', 's3'], ['s3_bucket', '', 's3_bucket']])
+  expect(shown(['x_bucket', 'x_count', 'x_sum'], {})).toEqual([['x', 'histogram', 'histogram_quantile(0.9, sum by (le) (rate(x_bucket[5m])))']])
+})
+
 test('a gauge and its namesake with _total keep their own types', () => {
   const gauge = { type: 'gauge', help: 'In use.', unit: '' }
   const counter = { type: 'counter', help: 'Ever used.', unit: '' }

@@ -19,17 +19,23 @@ const parts = /_(bucket|sum|count)$/
 /** metricsOf puts together what is known of each name. Exporters that speak OpenMetrics describe x_total by x. */
 export function metricsOf(names: string[], known: Record<string, Metadata[]>): Metric[] {
   const all = new Set(names)
+  const typeOf = (name: string) => known[name]?.[0]?.type ?? ''
+  // Without metadata, it takes all three names to make a histogram: s3_bucket may be a gauge.
+  const looksLikeHistogram = (name: string) => ['_bucket', '_sum', '_count'].every((suffix) => all.has(name + suffix))
+  const isPartOf = (series: string, family: string) =>
+    !/^(gauge|counter)$/.test(typeOf(series)) && (looksLikeHistogram(family) || /^(histogram|gaugehistogram|summary)$/.test(typeOf(family)))
+
   const metrics: Metric[] = []
   const families = new Map<string, Metric>()
   for (const series of names) {
     const part = parts.exec(series)
     const family = part && series.slice(0, part.index)
-    const name = family && (all.has(family + '_bucket') || /^(histogram|gaugehistogram|summary)$/.test(known[family]?.[0]?.type ?? '')) ? family : series
+    const name = family && isPartOf(series, family) ? family : series
     let metric = families.get(name)
     if (metric) metric.names.push(series)
     else {
       const m = metadataOf(name, known, all)
-      const type = m?.type && m.type !== 'unknown' ? m.type : all.has(name + '_bucket') ? 'histogram' : name.endsWith('_total') ? 'counter' : ''
+      const type = m?.type && m.type !== 'unknown' ? m.type : looksLikeHistogram(name) ? 'histogram' : name.endsWith('_total') ? 'counter' : ''
       metric = { name, names: [series], type, help: m?.help ?? '', unit: m?.unit || unitOf(name) }
       families.set(name, metric)
       metrics.push(metric)

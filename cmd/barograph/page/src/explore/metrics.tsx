@@ -5,7 +5,7 @@ import { Loaded, Search } from '../app/parts'
 import { hrefTo } from '../app/place'
 import { type Column, Rows } from '../app/rows'
 import { ifAllowed } from '../app/user'
-import { Card, EmptyState } from '../ui/card'
+import { Card, EmptyState, Loading } from '../ui/card'
 import { count } from './amounts'
 import { expressionOf, Finder, type Metadata, type Metric, metricsOf, seriesOf } from './finding'
 import './metrics.css'
@@ -44,14 +44,20 @@ export function Metrics() {
   const names = useAsk<string[]>('api/v1/label/__name__/values', day)
   const metadata = useAsk<Record<string, Metadata[]>>('api/v1/metadata')
   const series = useAsk<{ seriesCountByMetricName: Ranked[] }>(ifAllowed('api/v1/status/tsdb'), { limit: most })
-  const finder = useMemo(() => new Finder(metricsOf(names.data ?? [], metadata.data ?? {})), [names.data, metadata.data])
-  const row = useMemo(() => rowsWith(series.data?.seriesCountByMetricName ?? []), [series.data])
+  const finder = useMemo(() => new Finder(metricsOf(names.last ?? [], metadata.data ?? {})), [names.last, metadata.data])
+  const counts = series.warnings?.length ? undefined : series.data?.seriesCountByMetricName
+  const row = useMemo(() => rowsWith(counts ?? []), [counts])
   useEffect(() => {
     if (!('requestIdleCallback' in window)) return
     const idle = requestIdleCallback(() => finder.prepare())
     return () => cancelIdleCallback(idle)
   }, [finder])
   const found = useMemo(() => finder.find(search, shown), [finder, search])
+  // Without the descriptions, a search may miss metrics. Without the counts, a column is merely empty.
+  const warnings = [...(names.warnings ?? []), ...(metadata.warnings ?? [])]
+  if (metadata.error) warnings.push(`Types and descriptions could not be loaded: ${metadata.error.message}`)
+  const countsMissing = series.error?.message ?? series.warnings?.[0]
+  const infos = countsMissing ? [`The numbers of series could not be loaded: ${countsMissing}`] : []
   return (
     <Card class="metrics">
       <div class="row narrow">
@@ -60,7 +66,7 @@ export function Metrics() {
           {names.data && `${count(found.count)} metric${found.count === 1 ? '' : 's'} in the last 24 hours${found.count > shown ? `, showing the first ${count(shown)}` : ''}`}
         </span>
       </div>
-      <Loaded asked={names}>
+      <Loaded asked={{ ...names, warnings: [...new Set(warnings)], infos }}>
         {(all) => (
           <>
             {all.length > 0 && <Rows label="Metrics" columns={columns} items={found.best} keyOf={(m) => m.name} row={row} same={same} />}
@@ -69,7 +75,8 @@ export function Metrics() {
                 Add a scrape target, or send samples by remote write.
               </EmptyState>
             )}
-            {all.length > 0 && found.count === 0 && (
+            {all.length > 0 && found.count === 0 && metadata.loading && <Loading />}
+            {all.length > 0 && found.count === 0 && !metadata.loading && (
               <EmptyState icon="search" title="No metrics match your search.">
                 Try fewer words, or a part of the name.
               </EmptyState>

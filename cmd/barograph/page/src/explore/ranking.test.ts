@@ -1,12 +1,21 @@
 import { expect, test } from 'vitest'
-import { compare, dayOf, grown, narrowed } from './ranking'
+import { compare, dayOf, difference, grown, isDay, narrowed } from './ranking'
+
+const ranking = (counts: Record<string, number>) => Object.entries(counts).map(([name, value]) => ({ name, value }))
+const changes = (now: Record<string, number>, before: Record<string, number>, limit: number) =>
+  grown(compare(ranking(now), ranking(before), limit)).map((r) => `${r.name} ${difference(r)}`)
 
 test('two days are compared by name', () => {
-  const now = [{ name: 'a', value: 9 }, { name: 'b', value: 5 }]
-  const before = [{ name: 'c', value: 7 }, { name: 'a', value: 8 }]
-  expect(compare(now, before, 10)).toEqual([{ name: 'a', value: 9, before: 8 }, { name: 'b', value: 5, before: 0 }, { name: 'c', value: 0, before: 7 }])
-  expect(compare(now, before, 2)).toEqual([{ name: 'a', value: 9, before: 8 }, { name: 'b', value: 5, before: undefined }, { name: 'c', value: 5, before: 7, few: true }])
-  expect(grown(compare(now, before, 10)).map((r) => r.name)).toEqual(['c', 'b', 'a'])
+  expect(changes({ a: 9, b: 5 }, { a: 8, c: 7 }, 10)).toEqual(['c -7', 'b 5', 'a 1'])
+})
+
+test('a line that is missing from a full ranking does not count as new or gone', () => {
+  expect(changes({ grew: 710, same: 700 }, { grew: 705, other: 700 }, 2)).toEqual(['grew 5', 'same 0', 'other 0'])
+  expect(changes({ rose: 30, same: 10 }, { fell: 25, same: 10 }, 2)).toEqual(['rose 20', 'fell -15', 'same 0'])
+})
+
+test('a day must exist', () => {
+  expect(['2026-11-30', '2026-11-31', '2026-13-45', '2026-11', ''].filter(isDay)).toEqual(['2026-11-30'])
 })
 
 test('a selector is narrowed', () => {

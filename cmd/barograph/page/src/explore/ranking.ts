@@ -6,31 +6,44 @@ export interface Ranked {
   value: number
 }
 
-/** Compared is a line with what it was the day before; without a number it was below all that are known of that day. */
-export interface Compared extends Ranked {
-  before?: number
-  /** The value is at most so high: the line is below all that are known now. */
-  few?: boolean
+/** Count is a number on one day. A line that is missing from a full ranking has at most the number of its last line. */
+export interface Count {
+  value: number
+  atMost?: boolean
 }
 
-/** compare puts the numbers of two days together. Of the day before there are at most so many lines. */
-export function compare(now: Ranked[], before: Ranked[] | undefined, most: number): Compared[] {
-  const known = new Map(before?.map((r) => [r.name, r.value]))
-  const rest = before && before.length < most ? 0 : undefined
-  const all: Compared[] = now.map((r) => ({ ...r, before: known.get(r.name) ?? rest }))
-  const here = new Set(now.map((r) => r.name))
-  const few = now.length >= most || undefined
-  const least = few ? now.at(-1)!.value : 0
-  for (const r of before ?? []) if (!here.has(r.name) && r.value > least) all.push({ name: r.name, value: least, before: r.value, few })
-  return all
+/** Compared is a line with its numbers on two days. */
+export interface Compared {
+  name: string
+  now: Count
+  before?: Count
 }
 
-/** difference is how much more there is than the day before. */
-export const difference = (r: Compared) => r.value - (r.before ?? 0)
+/** compare joins the rankings of two days, each of which was cut off at limit lines. */
+export function compare(now: Ranked[], before: Ranked[] | undefined, limit: number): Compared[] {
+  if (!before) return now.map(({ name, value }) => ({ name, now: { value } }))
+  const [countNow, countBefore] = [lookUp(now, limit), lookUp(before, limit)]
+  const names = new Set([...now, ...before].map((r) => r.name))
+  return [...names].map((name) => ({ name, now: countNow(name), before: countBefore(name) }))
+}
+
+function lookUp(ranking: Ranked[], limit: number): (name: string) => Count {
+  const counts = new Map(ranking.map(({ name, value }) => [name, { value }]))
+  const missing = ranking.length < limit ? { value: 0 } : { value: ranking.at(-1)?.value ?? 0, atMost: true }
+  return (name) => counts.get(name) ?? missing
+}
+
+/** difference is the change since the day before. If one of the numbers is only a bound, it is the part of the change that is certain. */
+export function difference({ now, before }: Compared): number {
+  if (!before) return 0
+  const change = now.value - before.value
+  if (before.atMost) return Math.max(0, change)
+  return now.atMost ? Math.min(0, change) : change
+}
 
 /** grown has first what has changed most. */
 export function grown(all: Compared[]): Compared[] {
-  return [...all].sort((a, b) => Math.abs(difference(b)) - Math.abs(difference(a)) || b.value - a.value)
+  return all.toSorted((a, b) => Math.abs(difference(b)) - Math.abs(difference(a)) || b.now.value - a.now.value)
 }
 
 /** narrowed adds a matcher to a selector, which may be empty. */
@@ -47,3 +60,6 @@ export function narrowed(selector: string, label: string, value: string, equal =
 export function dayOf(ms: number, later = 0): string {
   return new Date(ms + later * 86400e3).toISOString().slice(0, 10)
 }
+
+/** isDay reports whether a text is a date that exists, as dayOf writes it. */
+export const isDay = (text: string): boolean => Date.parse(text) >= 0 && dayOf(Date.parse(text)) === text

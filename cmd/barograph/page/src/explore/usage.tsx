@@ -1,6 +1,8 @@
 import { useState } from 'preact/hooks'
-import { useAsk } from '../app/asked'
+import { type Asked, useAsk } from '../app/asked'
+import { changeLink, useSearch } from '../app/narrow'
 import { Loaded, Search } from '../app/parts'
+import { usePlace } from '../app/place'
 import { Snippet } from '../status/snippet'
 import { shortTime } from '../time/times'
 import { Card, EmptyState, Stat } from '../ui/card'
@@ -37,6 +39,7 @@ interface Report {
   suggestions: { job?: string; series: number; yaml: string }[]
 }
 
+const path = 'api/v1/status/usage'
 const limit = 10_000
 const [firstRows, moreRows] = [20, 50]
 const week = 7 * 24 * 3600_000
@@ -50,7 +53,7 @@ const filters = [{ value: '', text: 'All' }, ...Object.entries(statuses).map(([v
 
 /** Usage lists the metrics by what dropping them would save, and the rules that drop the unused ones. */
 export function Usage() {
-  const asked = useAsk<Report>('api/v1/status/usage', { limit })
+  const asked = useAsk<Report>(path, { limit })
   return (
     <Loaded asked={asked}>
       {(report) => (
@@ -65,22 +68,7 @@ export function Usage() {
             </Stat>
             <Stat label="Queries counted since" value={report.since ? shortTime(Date.parse(report.since), Date.now()) : 'Not yet'} />
           </div>
-          <Metrics report={report} />
-          {report.suggestions.length > 0 && (
-            <Card title="Drop the unused metrics" class="usage-rules">
-              <p class="dim">
-                Add each rule after those that are there already, and reload the nodes. Stored samples stay until their retention ends.
-              </p>
-              {report.suggestions.map((s) => (
-                <div key={s.job}>
-                  <h3>
-                    {s.job ? `In the scrape job ${s.job}` : 'At the top level of the configuration'}: up to {count(s.series)} series
-                  </h3>
-                  <Snippet text={s.yaml.trimEnd()} label={s.job ? `the rule for ${s.job}` : 'the rule for received samples'} />
-                </div>
-              ))}
-            </Card>
-          )}
+          <Findings report={report} />
         </>
       )}
     </Loaded>
@@ -97,27 +85,77 @@ function Caveat({ report }: { report: Report }) {
   )
 }
 
-function Metrics({ report }: { report: Report }) {
+/** Findings are the metrics that match the search and the status, and the rules that drop the unused ones among them. */
+function Findings({ report }: { report: Report }) {
+  const { params } = usePlace()
+  const status = filters.find((f) => f.value === params.get('status'))?.value ?? ''
+  const [typed, setSearch] = useSearch()
+  const search = typed.trim()
+
+  // The node writes the rules. It is asked once the search has reached the link, which is when the typing pauses.
+  const paused = search === params.get('search')?.trim()
+  const requested = useAsk<Report>(search && paused ? path : undefined, { limit, search })
+  const searched: Asked<Report> = paused ? requested : { ...requested, loading: true }
+
+  const listedInFull = report.metrics.length === report.totalMetrics
+  const table = (from: Report) => <Metrics report={from} search={search} status={status} />
+  const hasRules = report.suggestions.length > 0 && (status === '' || status === 'unused')
+  return (
+    <>
+      <Card
+        title="Usage by metric"
+        class="metric-usage"
+        actions={
+          <>
+            <Search label="Search metrics" value={typed} onChange={setSearch} />
+            <Segmented label="Status" options={filters} value={status} onChange={(value) => changeLink({ status: value ? [value] : [] })} />
+          </>
+        }
+      >
+        {listedInFull || !search ? table(report) : <Loaded asked={searched}>{table}</Loaded>}
+      </Card>
+      {hasRules && (
+        <Card title={search ? 'Drop the unused metrics that match the search' : 'Drop the unused metrics'} class="usage-rules">
+          {search ? <Loaded asked={searched}>{(found) => <Rules report={found} />}</Loaded> : <Rules report={report} />}
+        </Card>
+      )}
+    </>
+  )
+}
+
+function Rules({ report: { suggestions, doubt } }: { report: Report }) {
+  if (doubt) return <p class="notice warn">No metric can be called unused. {doubt}</p>
+  if (suggestions.length === 0) return <EmptyState icon="search" title="There is nothing to drop." />
+  return (
+    <>
+      <p class="dim">
+        Add each rule after those that are there already, and reload the nodes. Stored samples stay until their retention ends.
+      </p>
+      {suggestions.map((s) => (
+        <div key={s.job}>
+          <h3>
+            {s.job ? `In the scrape job ${s.job}` : 'At the top level of the configuration'}: up to {count(s.series)} series
+          </h3>
+          <Snippet text={s.yaml.trimEnd()} label={s.job ? `the rule for ${s.job}` : 'the rule for received samples'} />
+        </div>
+      ))}
+    </>
+  )
+}
+
+function Metrics({ report, search, status }: { report: Report; search: string; status: string }) {
   const [shown, show] = useState(firstRows)
-  const [status, setStatus] = useState('')
-  const [search, setSearch] = useState('')
+  const text = search.toLowerCase()
   const found = report.metrics.filter(
-    (m) => (!status || m.status === status) && [m.name, ...(m.members ?? [])].some((name) => name.includes(search.trim())),
+    (m) => (!status || m.status === status) && (m.members ?? [m.name]).some((name) => name.toLowerCase().includes(text)),
   )
   const largest = Math.max(1, ...found.slice(0, shown).map((m) => m.series))
+  const cut = report.metrics.length === limit && report.totalMetrics > limit
   return (
-    <Card
-      title="Usage by metric"
-      class="metric-usage"
-      actions={
-        <>
-          <Search label="Search metrics" value={search} onChange={setSearch} />
-          <Segmented label="Status" options={filters} value={status} onChange={setStatus} />
-        </>
-      }
-    >
+    <>
+      {cut && <p class="notice">Only the first {count(limit)} metrics are loaded. Search for a name to find the others.</p>}
       {found.length === 0 ? (
-        <EmptyState icon="search" title={report.metrics.length ? 'No metric matches.' : 'There are no active series.'} />
+        !cut && <EmptyState icon="search" title={report.totalMetrics ? 'No metric matches.' : 'There are no active series.'} />
       ) : (
         <table class="wide" aria-label="Usage by metric">
           <thead>
@@ -156,7 +194,7 @@ function Metrics({ report }: { report: Report }) {
           Show more
         </button>
       )}
-    </Card>
+    </>
   )
 }
 

@@ -20,7 +20,7 @@ export function Actions({ panel, result, onChange, onFormat, onNote }: ActionsPr
   const { expr, explain, region } = panel
   const copyLink = async () =>
     onNote((await copy(location.href)) ? 'Link copied.' : 'The link could not be copied. Use the address bar instead.')
-  const series = result?.graph?.series
+  const series = result?.graph?.returned
   const items: [IconName, string, (() => void) | undefined][] = [
     ['info', explain ? 'Hide explanation' : 'Explain query', () => onChange({ explain: !explain })],
     ['check', 'Format expression', onFormat],

@@ -37,6 +37,9 @@ export type Instant =
   | { resultType: 'scalar'; result: [number, string] }
   | { resultType: 'string'; result: [number, string] }
 
+/** isIncomplete reports whether the warnings of a query say that data was left out of its evaluation. */
+export const isIncomplete = (warnings: string[]): boolean => warnings.some((w) => !/^PromQL |truncated due to limit/.test(w))
+
 /** keyOf is the same text for the same labels. */
 export function keyOf(metric: Labels): string {
   return JSON.stringify(Object.entries(metric).sort(([a], [b]) => (a < b ? -1 : 1)))

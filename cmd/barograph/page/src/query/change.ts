@@ -6,9 +6,16 @@ export interface Change {
   text: string
 }
 
-/** changed is the expression after a change. */
-export function changed(expr: string, { begin, end, text }: Change): string {
+/** changed is the expression after some changes. One that overlaps a later one is left out. */
+export function changed(expr: string, ...changes: Change[]): string {
   const bytes = new TextEncoder().encode(expr)
-  const read = new TextDecoder()
-  return read.decode(bytes.subarray(0, begin)) + text + read.decode(bytes.subarray(end))
+  const read = (from: number, to: number) => new TextDecoder().decode(bytes.subarray(from, to))
+  let tail = ''
+  let rest = bytes.length
+  for (const { begin, end, text } of changes.toSorted((a, b) => b.begin - a.begin)) {
+    if (end > rest) continue
+    tail = text + read(end, rest) + tail
+    rest = begin
+  }
+  return read(0, rest) + tail
 }

@@ -1,9 +1,10 @@
-import { useAsk } from '../app/asked'
+import { Remarks } from '../app/parts'
 import { useSetting, utc } from '../app/settings'
 import { ago, showTime } from '../app/time'
 import { Icon } from '../ui/icon'
 import { type Change, changed } from './change'
 import './empty.css'
+import { useFollowing } from './following'
 
 /** Reason is why a part of an expression answers nothing. */
 interface Reason {
@@ -32,28 +33,39 @@ interface EmptyProps {
 /** Empty says why an expression has no answer, with a button for each change that may help. */
 export function Empty({ expr, region, start, end, onChange, onTime }: EmptyProps) {
   useSetting(utc)
-  const { data, error, loading } = useAsk<{ selectors: Reason[] }>('api/v1/status/empty', { query: expr, region, start: start / 1000, end: end / 1000 })
-  const reasons = data?.selectors ?? []
+  const { data, error, warnings } = useFollowing<{ selectors: Reason[] }>(
+    'api/v1/status/empty',
+    { query: expr, region },
+    { start: start / 1000, end: end / 1000 },
+  )
+  const all = data?.selectors ?? []
+  const partOf = (r: Reason) => (r.selector !== expr && ofOperation.includes(r.cause) ? r.selector : undefined)
+
+  // A typo may occur in several selectors. It is explained once, and its button corrects all of them.
+  const reasons = all.filter((r) => r === all.find((other) => other.text === r.text && partOf(other) === partOf(r)))
+  const changes = all.flatMap((r) => r.changes ?? [])
+  const offeredBy = (r: Reason) => (r.changes ?? []).filter((c) => c === changes.find((other) => other.title === c.title))
+  const corrected = ({ title }: Change) => changed(expr, ...changes.filter((c) => c.title === title))
   return (
     <div class="emptystate query-empty" role="status">
       <Icon name="search" />
       <b>No data in this time range.</b>
-      {error && !loading && <p class="dim">The reason could not be determined: {error.message}</p>}
+      {error ? <p class="dim">The reason could not be determined: {error.message}</p> : <Remarks warnings={warnings} />}
       {reasons.map((r) => (
         <div key={r.begin + r.text}>
           <p>
-            {r.selector !== expr && ofOperation.includes(r.cause) && <code>{r.selector}: </code>}
+            {partOf(r) && <code>{r.selector}: </code>}
             {r.last ? r.text.replace(/\d{4}-\d\d-\d\d \d\d:\d\d:\d\d UTC/, `${showTime(r.last * 1000)}, ${ago(r.last * 1000)}`) : r.text}
           </p>
           <p class="row">
-            {!!r.changes?.length && <span class="dim">Try</span>}
-            {r.changes?.map((c) => (
-              <button type="button" class="mono" title={changed(expr, c)} onClick={() => onChange(changed(expr, c))}>
+            {offeredBy(r).length > 0 && <span class="dim">Try</span>}
+            {offeredBy(r).map((c) => (
+              <button key={c.title} type="button" class="mono" title={corrected(c)} onClick={() => onChange(corrected(c))}>
                 {c.title}
               </button>
             ))}
             {r.last && onTime && (
-              <button type="button" onClick={() => onTime(Math.ceil(r.last!) * 1000)}>
+              <button type="button" onClick={() => onTime(Math.ceil(r.last ?? 0) * 1000)}>
                 Go to the last sample
               </button>
             )}

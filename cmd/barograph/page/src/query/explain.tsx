@@ -1,16 +1,19 @@
 import { useEffect, useMemo, useState } from 'preact/hooks'
 import { ask } from '../app/api'
-import { useAsk } from '../app/asked'
 import { Loaded } from '../app/parts'
 import { bytes, count, seconds } from '../explore/amounts'
 import { Card } from '../ui/card'
 import { Icon } from '../ui/icon'
+import { isIncomplete } from './answer'
 import './explain.css'
+import { useFollowing } from './following'
 import { type Part, partsOf } from './parts'
 
 interface Counted {
   series: number
   took: number
+  /** There may be more series. */
+  incomplete: boolean
 }
 
 interface Ask {
@@ -41,11 +44,11 @@ interface Explanation {
   reads: { number: number; selector: string; error?: string; unused?: boolean; parts: { shards: string; asks: Ask[] }[]; missing?: { shards: string; why: string }[] }[]
 }
 
-/** Explain shows how many series each part of an expression has, and how the query ran. Numbers are of one moment, which is the end of the graph. */
+/** Explain shows how many series each part of an expression has, and how the query ran. Numbers are of one moment, which is the end of the graph. It needs another key for another expression, region or chosen end. */
 export function Explain({ expr, region, at, onClose }: { expr: string; region?: string; at: number; onClose(): void }) {
   const parts = useMemo(() => partsOf(expr), [expr])
   const counted = useCounts(parts, at, region)
-  const asked = useAsk<{ explain: Explanation }>(parts.length ? 'api/v1/query' : undefined, { query: expr, region, time: at / 1000, explain: true, limit: 1 })
+  const asked = useFollowing<{ explain: Explanation }>(parts.length ? 'api/v1/query' : undefined, { query: expr, region, explain: true, limit: 1 }, { time: at / 1000 })
   if (!parts.length) return null
   const close = (
     <button type="button" class="plain small" aria-label="Hide explanation" title="Hide explanation" onClick={onClose}>
@@ -67,11 +70,11 @@ export function Explain({ expr, region, at, onClose }: { expr: string; region?: 
             const found = counted.get(p.text)
             const c = found instanceof Error ? undefined : found
             return (
-              <tr key={i} class={c?.series === 0 ? 'warn' : undefined}>
+              <tr key={i} class={c?.series === 0 && !c.incomplete ? 'warn' : undefined}>
                 <td style={{ paddingLeft: Math.min(p.depth, 12) * 12 + 'px' }}>
                   <code>{p.text}</code>
                 </td>
-                <td class="number">{p.count === undefined ? 'scalar' : found instanceof Error ? <span class="bad">{found.message}</span> : c && count(c.series)}</td>
+                <td class="number">{p.count === undefined ? 'scalar' : found instanceof Error ? <span class="bad">{found.message}</span> : c && count(c.series) + (c.incomplete ? ' (incomplete)' : '')}</td>
                 <td class="number dim">{c && seconds(c.took)}</td>
               </tr>
             )
@@ -93,16 +96,16 @@ function useCounts(parts: Part[], at: number, region?: string): Map<string, Coun
       for (const p of parts) {
         if (!p.count || found.has(p.text)) continue
         try {
-          const { data } = await ask<{ result: { value: [number, string] }[]; stats: { timings: { execTotalTime: number } } }>(
+          const { data, warnings } = await ask<{ result: { value: [number, string] }[]; stats: { timings: { execTotalTime: number } } }>(
             'api/v1/query',
             { query: p.count, region, time: at / 1000, stats: 'true' },
             { signal: control.signal },
           )
-          found.set(p.text, { series: Number(data.result[0]?.value[1] ?? 0), took: data.stats.timings.execTotalTime })
+          found.set(p.text, { series: Number(data.result[0]?.value[1] ?? 0), took: data.stats.timings.execTotalTime, incomplete: isIncomplete(warnings) })
         } catch (e) {
-          if (control.signal.aborted) return
           found.set(p.text, e as Error)
         }
+        if (control.signal.aborted) return
         set((last) => new Map([...last, ...found]))
       }
     }

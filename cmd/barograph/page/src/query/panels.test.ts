@@ -20,6 +20,8 @@ test('links of all versions of Prometheus', () => {
 test('a link holds everything', () => {
   const all = [
     { ...first, expr: 'rate(x{a="b&c"}[5m])\n/ 2' },
+    { ...first, expr: 'x', only: ['x{a="1,2"}', '{}'], sort: '-max' },
+    { ...first, expr: 'x', hide: ['x'] },
     { expr: 'y', range: 5400e3, end, step: 15e3, mode: 'stacked' as const, floor: -1.5, unit: 'bytes', region: 'a,b', exemplars: true, yesterday: true, draw: 'all' as const, explain: true, live: true, alert: true },
   ]
   expect(readPanels(writePanels(all))).toEqual(all)

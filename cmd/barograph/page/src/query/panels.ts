@@ -22,6 +22,11 @@ export interface Panel {
    * written, which is the points alone where it is true.
    */
   draw?: 'all' | 'written'
+  /** The series that are drawn alone, or those that are hidden, each with all its labels as nameOf writes them. */
+  only?: string[]
+  hide?: string[]
+  /** The order of the table, as writeOrder writes it. */
+  sort?: string
   explain: boolean
   /** Ask again and again. */
   live: boolean
@@ -32,6 +37,9 @@ export interface Panel {
 export const hour = 3600e3
 
 export const first: Panel = { expr: '', range: hour, mode: 'lines', exemplars: false, yesterday: false, explain: false, live: false, alert: false }
+
+/** allSeries undoes what was chosen in the table of another expression. */
+export const allSeries: Partial<Panel> = { only: undefined, hide: undefined, sort: undefined }
 
 /** steps of a range that are asked for: one for every few pixels. */
 const steps = 240
@@ -64,6 +72,9 @@ export function readPanels(params: URLSearchParams): Panel[] {
     p.yesterday = get('yesterday') === '1'
     const draw = get('draw')
     if (draw === 'all' || draw === 'written') p.draw = draw
+    if (get('only')) p.only = params.getAll(`g${i}.only`)
+    else if (get('hide')) p.hide = params.getAll(`g${i}.hide`)
+    p.sort = get('sort') || undefined
     p.live = get('live') === '1'
     // Rules and Alertmanager link to the table of an expression, and say nothing else.
     p.alert = get('alert') === '1' || (get('tab') === '1' && !get('range_input'))
@@ -102,6 +113,9 @@ export function writePanels(panels: Panel[]): URLSearchParams {
     set('unit', p.unit)
     set('region', p.region)
     set('draw', p.draw)
+    for (const series of p.only ?? []) params.append(`g${i}.only`, series)
+    for (const series of p.hide ?? []) params.append(`g${i}.hide`, series)
+    set('sort', p.sort)
     set('live', p.live && '1')
     set('alert', p.alert && '1')
   })

@@ -4,7 +4,7 @@ import { Setting, useSetting } from '../app/settings'
 import { Toggle } from '../ui/controls'
 import { Icon } from '../ui/icon'
 import { PanelView } from './panel'
-import { first, type Panel, readPanels, writePanels } from './panels'
+import { allSeries, first, type Panel, readPanels, writePanels } from './panels'
 import './query.css'
 
 /** together moves the time of all expressions that show the same time. */
@@ -42,7 +42,7 @@ export function Query() {
       ))}
       {panels.some((p) => p.expr) && (
         <div class="row">
-          <button type="button" onClick={() => show([...panels, { ...panels.at(-1)!, expr: '', unit: undefined, alert: false }])}>
+          <button type="button" onClick={() => show([...panels, { ...panels.at(-1)!, ...allSeries, expr: '', unit: undefined, alert: false }])}>
             <Icon name="plus" />
             Add query
           </button>

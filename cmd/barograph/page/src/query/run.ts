@@ -1,5 +1,5 @@
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
-import { type Answer, ask } from '../app/api'
+import { type Answer, ask, isDenied } from '../app/api'
 import { type Exemplar, type Instant, keyOf, type Labels, type Series } from './answer'
 import { compared, kindOf } from './expression'
 import type { Limit } from './graph/graph'
@@ -10,20 +10,34 @@ export interface Question extends Pick<Panel, 'expr' | 'region' | 'draw' | 'yest
   start: number
   end: number
   step: number
+  /** The range ends now, and so follows the clock. */
+  endsNow: boolean
 }
+
+/** identify returns the same text for a question and its repeats, even if the clock has moved on. */
+export const identify = (q: Question): string => JSON.stringify(q.endsNow ? { ...q, start: q.start - q.end, end: 0 } : q)
+
+/** firstStep returns the time of a graph's first point. Steps are counted back from the end, so that the last point lies there. */
+export const firstStep = ({ start, end, step }: Question): number => end - Math.floor((end - start) / step) * step
 
 /** Result is what came of a question. */
 export interface Result {
   question: Question
   now: Instant
-  /** What is drawn. It is missing until it has come, and for answers that can't be drawn. */
+  /** What is drawn. It is missing until it has come, if it has failed, and for answers that can't be drawn. */
   graph?: Drawn
+  /** The graph is still to come. */
+  pending?: boolean
+  /** When it was requested, in milliseconds. */
+  at: number
   warnings: string[]
   infos: string[]
 }
 
 interface Drawn {
   series: Series[]
+  /** What the expression returns. Of a comparison, more than that is drawn. */
+  returned: Series[]
   limits: Limit[]
   yesterday?: Series[]
   exemplars?: Exemplar[]
@@ -31,9 +45,13 @@ interface Drawn {
   last?: number
 }
 
-/** Running is a panel's last result, and the error that came after it. */
+/** Running is the state of a panel's question. */
 export interface Running {
+  /** The result of this question. If a repeat has failed, it is the last one, and outdated. */
   result?: Result
+  outdated?: boolean
+  /** The result of an earlier question, until this one is answered. It keeps the page steady, and must not be taken for the answer. */
+  superseded?: Result
   error?: Error
   /** More is to come, and people have noticed that they wait. */
   slow?: boolean
@@ -70,8 +88,8 @@ class Query {
   }
 
   private async range(expr: string, earlier = 0, said = this.said): Promise<Series[]> {
-    const { start, end, step } = this.q
-    const params = { query: expr, start: (start - earlier) / 1000, end: (end - earlier) / 1000, step: step / 1000, limit: most }
+    const { end, step } = this.q
+    const params = { query: expr, start: (firstStep(this.q) - earlier) / 1000, end: (end - earlier) / 1000, step: step / 1000, limit: most }
     return (await this.ask<{ result: Series[] }>('query_range', params, said)).result
   }
 
@@ -94,7 +112,7 @@ class Query {
     const isHit = alike(hits ?? [], series)
     // Beyond a threshold is not enough: after "and" and "unless" there may be another condition. Of too many series not all hits are known.
     const marked = (all: Series[]) => (hits && hits.length < most ? all.map((s) => ({ ...s, holds: isHit.times(s) })) : all)
-    const result: Drawn = { series: marked(series), limits: await Promise.all(limits), yesterday: await yesterday, exemplars: await exemplars }
+    const result: Drawn = { series: marked(series), returned: hits ?? series, limits: await Promise.all(limits), yesterday: await yesterday, exemplars: await exemplars }
     const holds = hits ?? (condition ? series : [])
     if (holds.length) result.last = Math.max(...holds.map((s) => (s.values ?? s.histograms)!.at(-1)![0])) * 1000
     if (!hits?.length || draw === 'all') {
@@ -130,45 +148,66 @@ export function alike(others: Series[], series: Series[]): ((s: Series) => boole
   return Object.assign((s: Series) => all.has(keep(s.metric)), { names, times: (s: Series) => all.get(keep(s.metric)) ?? new Set<number>() })
 }
 
-/** useRun asks whenever the question is another. What is still under way then ends, at the node too; so it does by stop. */
-export function useRun(q: Question | undefined): Running & { stop(): void } {
-  const [state, set] = useState<Running>({})
-  const control = useRef<AbortController | undefined>(undefined)
+interface State extends Omit<Running, 'superseded'> {
+  /** Identifies the question whose error this is. */
+  failed?: string
+}
+
+/** failure is the state after a question has failed. Only a result of the same question may stay beside its error. */
+function failure(q: Question, error: Error, { result }: State): State {
+  const stays = result && identify(result.question) === identify(q) && !isDenied(error)
+  if (!stays) return { error, failed: identify(q), over: true }
+  // If only the graph has failed, the values that came before it are current.
+  return { error, failed: identify(q), over: true, result: { ...result, pending: false }, outdated: result.question !== q }
+}
+
+/** useRun asks whenever the question or the attempt changes. That cancels what is still under way, also at the node, and so does stop. */
+export function useRun(q: Question | undefined, attempt: number): Running & { stop(): void } {
+  const [state, set] = useState<State>({})
+  const cancel = useRef<() => void>(undefined)
   // The node works while the page is drawn, and the editor made.
   useLayoutEffect(() => {
     if (!q) return set({})
-    const mine = new AbortController()
-    control.current = mine
-    const timer = setTimeout(() => still((s) => ({ ...s, slow: true })), noticed)
-    const still = (change: (s: Running) => Running) => mine.signal.aborted || set(change)
-    const alreadyShown = ({ result }: Running) => result?.question.expr === q.expr && result.question.region === q.region
+    const control = new AbortController()
+    const update = (change: (s: State) => State) => control.signal.aborted || set(change)
+    const timer = setTimeout(() => update((s) => ({ ...s, slow: true })), noticed)
+    const end = () => {
+      clearTimeout(timer)
+      control.abort()
+    }
+    const fail = (error: Error) => {
+      update((s) => failure(q, error, s))
+      end()
+    }
+    cancel.current = () => fail(new Error('The query was cancelled.'))
+
     const run = async () => {
-      const query = new Query(q, mine.signal)
-      try {
-        const now = query.now()
-        const drawn = kindOf(q.expr) === 'other' ? query.drawn() : undefined
-        drawn?.catch(() => {}) // It is waited for below, unless the other fails.
-        const first = { question: q, now: await now, ...query.remarks() }
-        // The values of another expression don't wait for its graph.
-        if (drawn) still((s) => (alreadyShown(s) ? s : { slow: s.slow, result: first }))
-        const graph = await drawn
-        still(() => ({ result: { ...first, graph, ...query.remarks() }, over: true }))
-      } catch (error) {
-        still((s) => ({ error: error as Error, result: alreadyShown(s) ? s.result : undefined, over: true }))
-      }
-      clearTimeout(timer)
-      if (control.current === mine) control.current = undefined
+      const at = Date.now()
+      const query = new Query(q, control.signal)
+      const now = query.now()
+      const drawn = kindOf(q.expr) === 'other' ? query.drawn() : undefined
+      drawn?.catch(() => {}) // It is waited for below, unless the other fails.
+      const values = { question: q, at, now: await now, ...query.remarks() }
+
+      // The values of another expression don't wait for its graph.
+      const isShown = ({ result }: State) => result?.question.expr === q.expr && result.question.region === q.region
+      if (drawn) update((s) => (isShown(s) ? s : { slow: s.slow, result: { ...values, pending: true } }))
+      const graph = await drawn
+      update(() => ({ result: { ...values, graph, ...query.remarks() }, over: true }))
+      end()
     }
-    run()
-    return () => {
-      clearTimeout(timer)
-      mine.abort()
-    }
-  }, [JSON.stringify(q)])
-  const stop = () => {
-    if (!control.current || control.current.signal.aborted) return
-    control.current.abort()
-    set((s) => ({ result: s.result, error: new Error('The query was cancelled.') }))
+    run().catch(fail)
+    return end
+  }, [JSON.stringify(q), attempt])
+
+  const id = q && identify(q)
+  const { result, outdated, error, failed, slow, over } = state
+  const answers = result && identify(result.question) === id
+  return {
+    ...(answers ? { result, outdated } : { superseded: q && result }),
+    error: failed === id ? error : undefined,
+    slow,
+    over,
+    stop: () => cancel.current?.(),
   }
-  return { ...state, stop }
 }

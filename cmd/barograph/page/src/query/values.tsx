@@ -23,14 +23,15 @@ interface ValuesProps {
   /** The graph has a line for each series, which a heatmap does not. */
   lines: boolean
   unit?: string
-  /** Keep the order of the answer until another is chosen. Otherwise, the highest value comes first. */
-  ordered: boolean
+  /** Without it, the order of the answer is kept. */
+  order?: Order
   /** There are more series than these. */
   cut: boolean
   choice: Choice
   /** The key of the series that is pointed at, here or in the graph. */
   marked?: string
   onChoose(choice: Choice): void
+  onOrder(order: Order): void
   onMark(key?: string): void
   onFilter(label: string, value: string, equal: boolean): void
 }
@@ -62,18 +63,17 @@ const maxRows = 100
 
 /** Table has a row for each series, with columns for the labels that differ. The labels that all have in common are above it. */
 function Table(props: ValuesProps & { samples: Sample[] }) {
-  const { samples, rows, drawn, lines, unit, ordered, cut, choice, marked, onChoose, onMark } = props
+  const { samples, rows, drawn, lines, unit, order, cut, choice, marked, onOrder, onMark } = props
   const exact = useSetting(exactValues)
   const inUTC = useSetting(utc)
-  const [chosenOrder, setOrder] = useState<Order>()
   const [whole, showWhole] = useState(false)
   const [status, setStatus] = useState('')
   // The rows are memoized, and must not keep an old handler.
   const latest = useRef(props)
   latest.current = props
   const onFilter: Filter['onFilter'] = (...args) => latest.current.onFilter(...args)
+  const onChoose = (next: Choice) => latest.current.onChoose(next)
 
-  const order = chosenOrder ?? (ordered ? undefined : { value: 'last', down: true })
   const entries = useMemo(() => entriesOf(samples, rows ?? []), [samples, rows])
   const { common, differ } = useMemo(() => split(entries.map((e) => e.metric)), [entries])
   const several = entries.length > 1
@@ -112,7 +112,7 @@ function Table(props: ValuesProps & { samples: Sample[] }) {
               tabIndex={-1}
               aria-label={`Show only ${nameOf(e.metric, several ? differ : undefined)}`}
               title={choiceHelp}
-              {...choiceHandlers(e.key, props)}
+              {...choiceHandlers(e.key, { choice, onChoose, onMark })}
             >
               <Swatch colour={e.colour} />
             </button>
@@ -145,7 +145,7 @@ function Table(props: ValuesProps & { samples: Sample[] }) {
           .map(row)}
       </tbody>
     ),
-    [entries, chosenOrder, ordered, whole, swatches, extremes, choice, unit, exact, inUTC],
+    [entries, order, whole, swatches, extremes, choice, unit, exact, inUTC],
   )
 
   const box = useRef<HTMLDivElement>(null)
@@ -165,7 +165,7 @@ function Table(props: ValuesProps & { samples: Sample[] }) {
     const down = order && order.label === by.label && order.value === by.value ? order.down : undefined
     return (
       <th key={by.value ?? `=${by.label}`} class={extra} aria-sort={down === undefined ? undefined : down ? 'descending' : 'ascending'}>
-        <button type="button" onClick={() => setOrder({ ...by, down: down === undefined ? by.down : !down })}>
+        <button type="button" onClick={() => onOrder({ ...by, down: down === undefined ? by.down : !down })}>
           {title}
           {down !== undefined && (down ? ' ▾' : ' ▴')}
         </button>

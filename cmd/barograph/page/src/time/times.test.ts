@@ -43,8 +43,24 @@ test('ranges', () => {
     ['x', ''],
     ['1h', 'x'],
     ['0s', ''],
+    ['999999y', ''],
   ] as const)
     expect(readRange(from, to, now)).toMatch(/^The /)
+})
+
+test('a range from 2h ago to now follows the clock', () => {
+  expect(readRange('2h ago', 'now', now)).toEqual({ range: 2 * hour })
+  expect(readRange('-2h', '', now)).toEqual({ range: 2 * hour })
+  expect(readRange('2h ago', '1h ago', now)).toEqual({ range: hour, end: now - hour })
+})
+
+test('a date must exist', () => {
+  for (const text of ['2026-11-31', '2026-02-29 10:00', '04-31 10:00', '2026-13-01']) {
+    expect(readRange(text, 'now', now)).toBe(`There is no such date or time as ${text}.`)
+    expect(readRange('1h', text, now)).toBe(`There is no such date or time as ${text}.`)
+  }
+  expect(readMoment('2024-02-29', now)).toBe(Date.UTC(2024, 1, 29))
+  expect(readMoment('2025-12-31', now)).toBe(Date.UTC(2025, 11, 31))
 })
 
 test('back, forth, wider', () => {

@@ -13,7 +13,7 @@ export function shortTime(ms: number, now: number): string {
   return text.slice(0, 5) === showTime(now).slice(0, 5) && ms < now + day ? text.slice(5) : text
 }
 
-/** readMoment reads a time as people say it: 21:30, which is the last one, 2026-11-22 21:30, 11-22 21:30, 2h ago or -2h, seconds since 1970. */
+/** readMoment reads a time as people say it: 21:30, which is the last one, 2026-11-22 21:30, 11-22 21:30, 2h ago or -2h, seconds since 1970. Dates must exist. */
 export function readMoment(text: string, now: number): number | undefined {
   const t = text.trim()
   const clock = /^(\d\d?):(\d\d)(?::(\d\d))?$/.exec(t)
@@ -28,10 +28,19 @@ export function readMoment(text: string, now: number): number | undefined {
     return time !== undefined && time >= now + day ? readTime(`${year - 1}-${t}`) : time
   }
   if (/^\d{9,10}(\.\d+)?$/.test(t)) return Number(t) * 1000
-  const ago = /^(?:-\s*(\w+)|(\w+)\s+ago)$/.exec(t)
-  const span = ago && readSpan(ago[1] ?? ago[2] ?? '')
+  const span = readAgo(t)
   return span ? whole(now - span) : readTime(t)
 }
+
+/** readAgo reads the duration in 2h ago or -2h. */
+function readAgo(text: string): number | undefined {
+  const ago = /^(?:-\s*(\w+)|(\w+)\s+ago)$/.exec(text.trim())
+  return readSpan(ago?.[1] ?? ago?.[2] ?? '')
+}
+
+/** noSuchTime says what is wrong with a text that has the form of a date, but which readMoment has refused. */
+const noSuchTime = (text: string) =>
+  /^\s*(\d{4}-)?\d\d?-\d\d?([ T]\d\d?:\d\d(:\d\d)?)?\s*$/.test(text) ? `There is no such date or time as ${text.trim()}.` : undefined
 
 /** Range is its length and its end, which is now if there is none. */
 export interface Range {
@@ -41,12 +50,17 @@ export interface Range {
 
 /** readRange reads both fields. The first is a length, as 1h, or the time of the beginning; the second is a time, or nothing for now. */
 export function readRange(from: string, to: string, now: number): Range | string {
-  const end = /^\s*(now)?\s*$/i.test(to) ? undefined : readMoment(to, now)
-  if (end === undefined && !/^\s*(now)?\s*$/i.test(to)) return 'The end must be “now” or a time, such as 21:30 or 2026-11-22 21:30.'
-  const span = readSpan(from)
-  if (span) return { range: span, end }
+  const endsNow = /^\s*(now)?\s*$/i.test(to)
+  const end = endsNow ? undefined : readMoment(to, now)
+  if (end === undefined && !endsNow) return noSuchTime(to) ?? 'The end must be “now” or a time, such as 21:30 or 2026-11-22 21:30.'
+
+  // From "2h ago" to "now" follows the clock, as "2h" does.
+  const span = readSpan(from) ?? (endsNow ? readAgo(from) : undefined)
+  if (span) return span > (end ?? now) ? 'The start must not be before 1970.' : { range: span, end }
+
   const start = readMoment(from, now)
-  if (start === undefined) return 'The start must be a duration, such as 1h, or a time, such as 21:30 or 2026-11-22 21:30.'
+  if (start === undefined)
+    return noSuchTime(from) ?? 'The start must be a duration, such as 1h, or a time, such as 21:30 or 2026-11-22 21:30.'
   const until = end ?? whole(now)
   if (start >= until) return 'The start must be before the end.'
   return { range: until - start, end: until }

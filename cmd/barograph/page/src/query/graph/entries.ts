@@ -20,6 +20,16 @@ export interface Entry {
 /** Order sorts by a label, or by one of the values. */
 export type Order = { down: boolean } & ({ label: string; value?: undefined } | { value: 'min' | 'max' | 'last'; label?: undefined })
 
+/** writeOrder writes an order for a link: max or label:job, after a minus sign if it descends. */
+export const writeOrder = ({ down, label, value }: Order): string => (down ? '-' : '') + (value ?? `label:${label}`)
+
+export function readOrder(text = ''): Order | undefined {
+  const down = text.startsWith('-')
+  const by = down ? text.slice(1) : text
+  if (by === 'min' || by === 'max' || by === 'last') return { value: by, down }
+  return by.startsWith('label:') ? { label: by.slice('label:'.length), down } : undefined
+}
+
 /** entriesOf joins the samples of the instant query with the rows of the graph. Series that only the graph has come last. */
 export function entriesOf(samples: Sample[], rows: Row[]): Entry[] {
   const entries = new Map<string, Entry>()
@@ -34,7 +44,8 @@ export function entriesOf(samples: Sample[], rows: Row[]): Entry[] {
         ? { histogram: histogram[1], stale: histogram[0] * 1000 }
         : value && { last: numberOf(value[1]), stale: value[0] * 1000 }
     const entry = entries.get(key) ?? { key, metric: series.metric, ...newest }
-    entries.set(key, { ...entry, colour, ...extremesOf(line) })
+    // A sample may arrive between the two queries. The last value must be the graph's, or it could exceed the maximum.
+    entries.set(key, { ...entry, last: line.at(-1) ?? entry.last, colour, ...extremesOf(line) })
   }
   return [...entries.values()]
 }

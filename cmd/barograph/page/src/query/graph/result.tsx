@@ -1,17 +1,24 @@
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks'
 import { showTime } from '../../app/time'
 import { user } from '../../app/user'
-import { chosen, everything } from '../../chart/choice'
+import { type Choice, chosen, everything } from '../../chart/choice'
 import { stepsOf } from '../../chart/lines'
-import type { Result } from '../run'
+import { nameOf } from '../answer'
+import type { Panel } from '../panels'
+import { firstStep, type Result } from '../run'
 import { Values } from '../values'
 import { downsampled } from './downsampled'
+import { readOrder, writeOrder } from './entries'
 import { Graph } from './graph'
 import './graph.css'
-import { type Mode, rowsOf, sheetOf, yesterdayOf } from './sheet'
+import { type Mode, type Row, rowsOf, sheetOf, yesterdayOf } from './sheet'
+
+/** Selection is what the user has chosen in the table. */
+type Selection = Pick<Panel, 'only' | 'hide' | 'sort'>
 
 interface ResultViewProps {
   result: Result
+  selection: Selection
   mode: Mode
   /** Where the axis of values begins. By default, it fits them. */
   floor?: number
@@ -23,25 +30,25 @@ interface ResultViewProps {
   cut: boolean
   /** Leave room for other graphs on the screen. */
   compact?: boolean
+  onSelect(changes: Selection): void
   onRange(start: number, end: number): void
   onFilter(label: string, value: string, equal: boolean): void
 }
 
 /** ResultView shows the graph of a query, and the table that is also its legend. */
-export function ResultView({ result, mode, floor, unit, ordered, cut, compact, onRange, onFilter }: ResultViewProps) {
+export function ResultView(props: ResultViewProps) {
+  const { result, selection, mode, floor, unit, ordered, cut, compact, onSelect, onRange, onFilter } = props
   const { expr } = result.question
   // A large result takes three tasks, so that the page keeps responding: the values, the rest of the table, and the graph.
   const large = (result.graph?.series.length ?? 0) * ((result.question.end - result.question.start) / result.question.step) > many
   const { graph, question } = useDeferred(result, large, expr) ?? {}
   const [marked, mark] = useState<string>()
-  const [wanted, choose] = useState(everything)
-  useEffect(() => choose(everything), [expr])
   const colours = useMemo(() => new Map<string, number>(), [expr])
 
   const aligned = useMemo(() => {
     if (!graph?.series.length || !question) return undefined
     const { start, end, step } = question
-    const times = stepsOf(start, end, step)
+    const times = stepsOf(firstStep(question), end, step)
     const rows = rowsOf(graph.series, times, step, colours)
     const yesterday = yesterdayOf(graph.yesterday ?? [], times, step, colours)
     // The retention of other regions is not known.
@@ -59,8 +66,9 @@ export function ResultView({ result, mode, floor, unit, ordered, cut, compact, o
       exemplars: graph.exemplars ?? [],
     }
   }, [graph])
-  // The series that were chosen may be gone from newer data.
-  const choice = aligned?.rows.some((r) => chosen(wanted, r.key)) ? wanted : everything
+  const rows = aligned?.rows ?? []
+  const choice = useMemo(() => choiceOf(selection, rows), [aligned, JSON.stringify([selection.only, selection.hide])])
+  const order = useMemo(() => readOrder(selection.sort) ?? (ordered ? undefined : readOrder('-last')), [selection.sort, ordered])
   const drawing = useMemo(
     () => aligned && { ...aligned, sheet: sheetOf({ ...aligned, mode, floor, unit, choice }) },
     [aligned, mode, floor, unit, choice],
@@ -69,7 +77,7 @@ export function ResultView({ result, mode, floor, unit, ordered, cut, compact, o
   const sheet = drawing?.sheet
 
   const { resultType } = result.now
-  const drawn = result.graph ? result.graph.series.length > 0 : resultType === 'vector' || resultType === 'scalar'
+  const drawn = result.graph ? result.graph.series.length > 0 : !!result.pending && (resultType === 'vector' || resultType === 'scalar')
   return (
     <div class={compact ? 'graph-result compact' : 'graph-result'}>
       {shown ? (
@@ -101,16 +109,30 @@ export function ResultView({ result, mode, floor, unit, ordered, cut, compact, o
         drawn={drawn}
         lines={!sheet?.heat}
         unit={unit}
-        ordered={ordered}
+        order={order}
         cut={cut}
         choice={choice}
         marked={marked}
-        onChoose={choose}
+        onChoose={(next) => onSelect(selectionOf(next, rows))}
+        onOrder={(next) => onSelect({ sort: writeOrder(next) })}
         onMark={mark}
         onFilter={onFilter}
       />
     </div>
   )
+}
+
+/** choiceOf finds the series that a link names. They may be gone from newer data, and a choice that leaves nothing to draw is ignored. */
+function choiceOf({ only, hide }: Selection, rows: Row[]): Choice {
+  const names = new Set(only ?? hide)
+  if (names.size === 0) return everything
+  const choice = { only: !!only, keys: new Set(rows.filter((r) => names.has(nameOf(r.series.metric))).map((r) => r.key)) }
+  return choice.keys.size > 0 && rows.some((r) => chosen(choice, r.key)) ? choice : everything
+}
+
+function selectionOf({ only, keys }: Choice, rows: Row[]): Selection {
+  const names = rows.filter((r) => keys.has(r.key)).map((r) => nameOf(r.series.metric))
+  return { only: only ? names : undefined, hide: only ? undefined : names }
 }
 
 // More values than these take a while to draw.
