@@ -227,14 +227,14 @@ func resultTimeLabels(w *tab, n *node, end time.Time) {
 	})()`
 	const canvas = "document.querySelector('.graph .u-wrap > canvas')"
 	const faults = canvas + `.labels.filter((a, _, all) => a.left < -1 || a.right > ` + canvas + `.width + 1 ||
-		all.some((b) => b.y === a.y && b.left > a.left && b.left < a.right + 4)).map((a) => a.text).join()`
+		all.some((b) => b.y === a.y && b.left > a.left && b.left < a.right + 10)).map((a) => a.text).join()`
 
 	for _, length := range []string{"2m", "5m"} {
 		w.resize(desk, 800)
 		w.open(strings.Replace(graphLink(n, "ramp", end, ""), "range_input=1h", "range_input="+length, 1))
 		w.until(canvas)
 		w.eval(record)
-		for _, width := range []int64{telephone, 500, 660, 700, 900} {
+		for _, width := range []int64{telephone, 500, 640, 650, 660, 900} {
 			w.eval(canvas + ".labels = undefined")
 			w.resize(width, 800)
 			w.until(canvas + ".labels?.length > 1")
