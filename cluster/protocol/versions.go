@@ -26,6 +26,7 @@ const (
 	MarkedPuts           = Release090 // At an active site, the timestamp of a push shows whether it was a PUT.
 	CheckedImports       = Release090 // Replicas say which samples of an import conflict with theirs, and what their size limits keep.
 	AnnouncedLosses      = Release090 // Nodes publish that they have sent BarographSamplesLost.
+	GuardedSilences      = Release090 // Edits of silences are conditional, and the history of notifications keeps resolved alerts.
 )
 
 // TooOld follows the name of a site or a region that is refused.

@@ -71,6 +71,8 @@ func (a *Alertmanager) Routes() (routes []ruler.Route) {
 		postAlerts:                      a.postAlerts,
 		"GET /api/v2/alerts/groups":     a.getGroups,
 		"GET /api/v2/history":           a.getHistory,
+		"GET /api/v2/history/alerts":    a.getResolved,
+		"GET /api/v2/silences/preview":  a.previewSilence,
 		"GET /api/v2/silences":          a.getSilences,
 		"POST /api/v2/silences":         a.postSilence,
 		"GET /api/v2/silence/{id}":      a.getSilence,
@@ -249,6 +251,8 @@ func refusal(r state.Result) error {
 		return nil
 	case state.NotFound:
 		return failf(http.StatusNotFound, "%s", r.Err)
+	case state.Conflict:
+		return failf(http.StatusConflict, "%s", r.Err)
 	}
 	return invalidf("%s", r.Err)
 }

@@ -114,17 +114,13 @@ func (a *Alertmanager) eachShown(r *request, f alertFilter, each func(*Config, *
 	})
 }
 
-func (b *board) show(r *request, it *item, now time.Time) *shownAlert {
+// describe returns what the user may see of an alert, without what mutes it.
+func (r *request) describe(it *item) *shownAlert {
 	shown := &shownAlert{
 		Labels: it.Labels, Annotations: it.Annotations, GeneratorURL: it.GeneratorURL, Fingerprint: it.Labels.Fingerprint().String(),
-		StartsAt: timestamp(it.StartsAt), UpdatedAt: timestamp(cmp.Or(it.UpdatedAt, it.Since)), Receivers: []named{},
-		// Clients hide an alert whose end has passed, but it fires until the dispatcher says otherwise.
-		EndsAt: timestamp(max(it.EndsAt, now.Add(time.Minute).UnixMilli())),
+		StartsAt: timestamp(it.StartsAt), EndsAt: timestamp(it.EndsAt), UpdatedAt: timestamp(cmp.Or(it.UpdatedAt, it.Since)), Receivers: []named{},
 		Status: alertStatus{State: "active", SilencedBy: []string{}, InhibitedBy: []string{}, MutedBy: []string{}},
 		ID:     alertID(it.id), Owner: it.Owner, Rule: it.Rule, Before: it.Before,
-	}
-	if it.EndsAt > now.UnixMilli() {
-		shown.EndsAt = timestamp(it.EndsAt)
 	}
 	if r.scoped() && it.Owner == "" { // Its rule reads all series.
 		shown.Annotations, shown.GeneratorURL = nil, ""
@@ -132,6 +128,23 @@ func (b *board) show(r *request, it *item, now time.Time) *shownAlert {
 	if shown.Annotations == nil {
 		shown.Annotations = model.LabelSet{}
 	}
+	for _, route := range it.routes {
+		if name := (named{route.RouteOpts.Receiver}); !slices.Contains(shown.Receivers, name) {
+			shown.Receivers = append(shown.Receivers, name)
+		}
+	}
+	return shown
+}
+
+// show describes a firing alert, and what mutes it.
+func (b *board) show(r *request, it *item, now time.Time) *shownAlert {
+	shown := r.describe(it)
+
+	// Clients hide an alert whose end has passed, but it fires until the dispatcher says otherwise.
+	if it.EndsAt <= now.UnixMilli() {
+		shown.EndsAt = timestamp(now.Add(time.Minute).UnixMilli())
+	}
+
 	s := &shown.Status
 	for _, silence := range b.silencedBy(it) {
 		s.SilencedBy = append(s.SilencedBy, silence.ID)
@@ -146,9 +159,6 @@ func (b *board) show(r *request, it *item, now time.Time) *shownAlert {
 		s.State = "suppressed"
 	}
 	for _, route := range it.routes {
-		if name := (named{route.RouteOpts.Receiver}); !slices.Contains(shown.Receivers, name) {
-			shown.Receivers = append(shown.Receivers, name)
-		}
 		s.MutedBy = append(s.MutedBy, b.config.mutedBy(route, now)...)
 	}
 	slices.Sort(s.MutedBy)
@@ -223,63 +233,4 @@ func (a *Alertmanager) getGroups(r *request) (any, error) {
 	return list[*shownGroup](slices.SortedFunc(maps.Values(groups), func(a, b *shownGroup) int {
 		return cmp.Or(cmp.Compare(keys[a], keys[b]), cmp.Compare(a.route.RouteOpts.Receiver, b.route.RouteOpts.Receiver), cmp.Compare(a.route.Idx, b.route.Idx))
 	})), err
-}
-
-type shownNotification struct {
-	At          timestamp      `json:"at"`
-	Receiver    string         `json:"receiver"`
-	Integration string         `json:"integration"`
-	GroupLabels model.LabelSet `json:"groupLabels"`
-	Firing      int            `json:"firing"`
-	Resolved    int            `json:"resolved"`
-	Err         string         `json:"error,omitempty"`
-}
-
-// getHistory lists notifications, the newest first. The parameter alert selects those about one alert.
-func (a *Alertmanager) getHistory(r *request) (any, error) {
-	var id alertID
-	if r.query.Has("alert") {
-		if err := id.UnmarshalText([]byte(r.query.Get("alert"))); err != nil {
-			return nil, invalidf("the parameter alert: %w", err)
-		}
-	}
-	view, _ := a.client.View()
-	count := func(ids state.Set) (n int) {
-		if !r.scoped() {
-			return len(ids)
-		}
-		for _, id := range ids {
-			if r.seesID(&view, id) {
-				n++
-			}
-		}
-		return n
-	}
-	var all list[shownNotification]
-	if id != 0 && r.scoped() && !r.seesID(&view, state.Hash(id)) {
-		return all, nil
-	}
-	for _, n := range slices.Backward(view.History) {
-		if id != 0 && !n.Firing.Has(state.Hash(id)) && !n.Resolved.Has(state.Hash(id)) {
-			continue
-		}
-		shown := shownNotification{timestamp(n.At), n.Receiver, n.Integration, n.GroupLabels, count(n.Firing), count(n.Resolved), n.Err}
-		if shown.Firing+shown.Resolved == 0 {
-			continue
-		}
-		if shown.GroupLabels == nil {
-			shown.GroupLabels = model.LabelSet{}
-		}
-		if r.scoped() && n.Err != "" { // A receiver may quote the other alerts of the group.
-			shown.Err = "the notification has failed; users without a scope can see why"
-		}
-		all = append(all, shown)
-	}
-	return all, r.take(shownBytes / 4 * int64(len(all)))
-}
-
-// seesID reports whether the user may see an alert that fires.
-func (r *request) seesID(v *state.View, id state.Hash) bool {
-	a := cmp.Or(v.Own[id], v.Posted[id])
-	return a != nil && !a.Resolved && sees(r.user, a)
 }

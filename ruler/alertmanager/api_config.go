@@ -1,6 +1,7 @@
 package alertmanager
 
 import (
+	"cmp"
 	"log/slog"
 	"maps"
 	"net/http"
@@ -107,18 +108,31 @@ type shownRoute struct {
 	MutedBy        []string       `json:"mutedBy"`
 }
 
-// getRoutes returns the routes that an alert would take. Its labels are the parameters filter, which must be equalities.
-func (a *Alertmanager) getRoutes(r *request) (any, error) {
-	alert, c := &state.Alert{Owner: r.user.Owner(), Labels: model.LabelSet{}}, a.setup.Load().config
-	for _, m := range r.matchers("filter") {
-		if m.Type != labels.MatchEqual {
-			return nil, invalidf("the parameter filter: %.100s is not a label such as job=\"api\"", m)
-		}
-		alert.Labels[model.LabelName(m.Name)] = model.LabelValue(m.Value)
+// labelParams returns the labels in the parameters filter, one in each, and matchersText. All matchers must be equalities.
+func (r *request) labelParams() (model.LabelSet, error) {
+	all := r.matchers("filter")
+	typed, err := parseMatchers(r.query.Get("matchersText"))
+	for _, m := range typed {
+		all = append(all, &labels.Matcher{Type: m.matchType(), Name: m.Name, Value: m.Value})
 	}
+	ls := model.LabelSet{}
+	for _, m := range all {
+		if m.Type != labels.MatchEqual {
+			return nil, invalidf(`%.100s is not a label such as job="api"`, m)
+		}
+		ls[model.LabelName(m.Name)] = model.LabelValue(m.Value)
+	}
+	return ls, cmp.Or(r.err, err)
+}
+
+// getRoutes returns the routes that an alert with some labels would take.
+func (a *Alertmanager) getRoutes(r *request) (any, error) {
+	ls, err := r.labelParams()
+	if err != nil {
+		return nil, err
+	}
+	alert, c := &state.Alert{Owner: r.user.Owner(), Labels: ls}, a.setup.Load().config
 	switch err := r.confine(alert); {
-	case r.err != nil:
-		return nil, r.err
 	case err != nil:
 		return nil, invalidf("%w", err)
 	case c == nil:

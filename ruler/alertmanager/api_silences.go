@@ -3,6 +3,8 @@ package alertmanager
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
+	"fmt"
 	"log/slog"
 	"maps"
 	"net/http"
@@ -47,6 +49,23 @@ type postedSilence struct {
 	CreatedBy   string                               `json:"createdBy"`
 	Comment     string                               `json:"comment"`
 	Annotations map[model.LabelName]model.LabelValue `json:"annotations"`
+}
+
+// silenceRequest is a posted silence, with the fields that Barograph adds for the web UI.
+type silenceRequest struct {
+	postedSilence
+	// MatchersText takes the place of Matchers; see parseMatchers.
+	MatchersText string `json:"matchersText"`
+	// IfUpdatedAt is the UpdatedAt of the silence that is being edited.
+	IfUpdatedAt timestamp `json:"ifUpdatedAt"`
+	// RequestKey is the same for all attempts to save a silence, which then create at most one.
+	RequestKey string `json:"requestKey"`
+}
+
+type savedSilence struct {
+	ID string `json:"silenceID"`
+	// Repeated is set if the silence was there already, and the request has changed nothing.
+	Repeated bool `json:"repeated,omitempty"`
 }
 
 type shownSilence struct {
@@ -163,16 +182,34 @@ func (a *Alertmanager) getSilence(r *request) (any, error) {
 }
 
 func (a *Alertmanager) postSilence(r *request) (any, error) {
-	var in postedSilence
+	var in silenceRequest
 	if err := r.decode(&in); err != nil {
 		return nil, err
 	}
 	s := state.Silence{StartsAt: int64(in.StartsAt), EndsAt: int64(in.EndsAt), CreatedBy: in.CreatedBy, Comment: in.Comment, Annotations: in.Annotations}
-	if err := r.readMatchers(in.Matchers, &s); err != nil {
+
+	var err error
+	switch {
+	case in.MatchersText == "":
+		err = r.readMatchers(in.Matchers, &s)
+	case len(in.Matchers) == 0:
+		err = r.readTypedMatchers(in.MatchersText, &s)
+	default:
+		err = invalidf("the silence has both matchers and matchersText")
+	}
+	if err != nil {
 		a.metrics.refused.WithLabelValues("silence").Inc()
 		return nil, err
 	}
-	return a.setSilence(r, s, in.ID)
+	return a.setSilence(r, &state.SetSilence{Silence: s, Replaces: in.ID, IfUpdatedAt: int64(in.IfUpdatedAt)}, in.RequestKey)
+}
+
+func (r *request) readTypedMatchers(text string, s *state.Silence) error {
+	all, err := parseMatchers(text)
+	if err != nil {
+		return err
+	}
+	return r.readMatchers(all, s)
 }
 
 func (r *request) readMatchers(all []shownMatcher, s *state.Silence) error {
@@ -208,20 +245,33 @@ func (a *Alertmanager) acknowledge(r *request) (any, error) {
 	}
 	view, _ := a.client.View()
 	id := state.Hash(in.Alert)
-	if !r.seesID(&view, id) {
+	acknowledged := view.Alert(id)
+	if !r.seesID(&view, id) || acknowledged.Resolved {
 		return nil, failf(http.StatusNotFound, "no firing alert has that ID")
 	}
 	s := state.Silence{Alert: id, EndsAt: a.opts.Clock.Now().Add(acknowledgementLifetime).UnixMilli(), CreatedBy: in.CreatedBy, Comment: cmp.Or(in.Comment, "Acknowledged")}
-	ls := cmp.Or(view.Own[id], view.Posted[id]).Labels
+	ls := acknowledged.Labels
 	for _, name := range slices.Sorted(maps.Keys(ls)) {
 		s.Matchers = append(s.Matchers, series.KeptMatcher{Name: string(name), Value: string(ls[name])})
 	}
-	return a.setSilence(r, s, "")
+	return a.setSilence(r, &state.SetSilence{Silence: s}, "")
 }
 
-func (a *Alertmanager) setSilence(r *request, s state.Silence, replaces string) (any, error) {
-	s.ID, s.Owner = uuid.NewV4().String(), r.user.Owner()
-	if s.CreatedBy == "" && r.user != nil {
+// newSilenceID returns a random ID, or the one for a key. The owner is part of that, so that no key leads to another owner's silence.
+func newSilenceID(owner, requestKey string) string {
+	if requestKey == "" {
+		return uuid.NewV4().String()
+	}
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q%q", owner, requestKey))
+	id := uuid.UUID(sum[:16])
+	id[6], id[8] = id[6]&0x0f|0x40, id[8]&0x3f|0x80 // Clients may expect the version and variant of a random UUID.
+	return id.String()
+}
+
+func (a *Alertmanager) setSilence(r *request, cmd *state.SetSilence, requestKey string) (any, error) {
+	s, replaces := &cmd.Silence, cmd.Replaces
+	s.ID, s.Owner = newSilenceID(r.user.Owner(), requestKey), r.user.Owner()
+	if s.CreatedBy == "" && r.user != nil && cmd.IfUpdatedAt == 0 {
 		s.CreatedBy = r.user.Name
 	}
 	texts := make([]string, len(s.Matchers))
@@ -230,11 +280,11 @@ func (a *Alertmanager) setSilence(r *request, s state.Silence, replaces string) 
 	}
 	a.cluster.Audit(r.Context(), slog.String("matchers", "{"+strings.Join(texts, ", ")+"}"),
 		slog.String("ends_at", time.UnixMilli(s.EndsAt).UTC().Format(time.RFC3339)), slog.String("replaces", replaces))
-	if err := a.checkPatternMemory(&s, replaces); err != nil {
+	if err := a.checkPatternMemory(s, replaces); err != nil {
 		return nil, err
 	}
 	began := a.opts.Clock.Now().UnixMilli()
-	result, err := a.propose(r, state.Command{SetSilence: &state.SetSilence{Silence: s, Replaces: replaces}})
+	result, err := a.propose(r, state.Command{SetSilence: cmd})
 	if err != nil {
 		return nil, err
 	}
@@ -243,8 +293,9 @@ func (a *Alertmanager) setSilence(r *request, s state.Silence, replaces string) 
 		return nil, err
 	}
 	a.cluster.Audit(r.Context(), slog.String("silence", result.SilenceID))
-	a.await(r.Context(), result.SilenceID, func(s *state.Silence) bool { return s.UpdatedAt >= began })
-	return map[string]string{"silenceID": result.SilenceID}, nil
+	repeated := result.Skipped > 0
+	a.await(r.Context(), result.SilenceID, func(s *state.Silence) bool { return repeated || s.UpdatedAt >= began })
+	return savedSilence{ID: result.SilenceID, Repeated: repeated}, nil
 }
 
 func (a *Alertmanager) deleteSilence(r *request) (any, error) {

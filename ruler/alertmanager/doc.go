@@ -43,7 +43,8 @@
 // # Owners
 //
 // A user with a scope sees its own alerts, and those without an owner that are in its scope. Its silences and inhibitors affect
-// only the alerts that it sees at that moment (board.go).
+// only the alerts that it sees at that moment (board.go). The preview of a silence uses the same parser, owner and
+// decision as the silence itself (api_preview.go).
 //
 // All methods of Alertmanager are safe for concurrent use.
 package alertmanager

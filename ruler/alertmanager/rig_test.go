@@ -134,6 +134,10 @@ var rigUsers = map[string]*scope.User{
 	"blue":  {Name: "blue", Scope: scope.New(labels.FromStrings("team", "blue"), nil)},
 	"green": {Name: "green", Scope: scope.New(labels.FromStrings("team", "green"), nil)},
 	"both":  {Name: "both", Scope: scope.New(labels.EmptyLabels(), []*labels.Matcher{labels.MustNewMatcher(labels.MatchRegexp, "team", "blue|green")})},
+
+	"admin":         {Name: "admin", Admin: true},
+	"tenants/blue":  {Name: "tenants", Tenant: "blue", Scope: scope.New(labels.FromStrings("team", "blue"), nil)},
+	"tenants/green": {Name: "tenants", Tenant: "green", Scope: scope.New(labels.FromStrings("team", "green"), nil)},
 }
 
 func rigUser(owner string) (*scope.User, bool) { return rigUsers[owner], rigUsers[owner] != nil }

@@ -192,6 +192,8 @@ var table = []row{
 	{MainPort, "GET", "/api/v2/alerts", Read, Reads, scoped, noBody},
 	{MainPort, "GET", "/api/v2/alerts/groups", Read, Reads, scoped, noBody},
 	{MainPort, "GET", "/api/v2/history", Read, Reads, scoped, noBody},
+	{MainPort, "GET", "/api/v2/history/alerts", Read, Reads, scoped, noBody},
+	{MainPort, "GET", "/api/v2/silences/preview", Read, Reads, scoped, noBody},
 	{MainPort, "GET", "/api/v2/silences", Read | Silences, Reads, scoped, noBody},
 	{MainPort, "GET", "/api/v2/silence/{id}", Read | Silences, Reads, scoped, noBody},
 	{MainPort, "POST", "/api/v2/alerts", Alerts, Stores, scoped | audited, alertsBody},

@@ -111,6 +111,7 @@ func expansiveRequests(g generator) map[string][]expansiveCase {
 		"/api/v2/alerts/groups":    append(filters("receiver_matchers"), getWith("receiver="+url.QueryEscape(strings.Repeat(`\pL{1000}`, 10_000)))...),
 		"/api/v2/routes":           filters("filter"),
 		"/api/v2/silences":         silences(),
+		"/api/v2/silences/preview": filters("matchersText"),
 		"/api/v2/acknowledgements": silences()[:1],
 		"/api/v2/receivers/test":   silences()[:1],
 
@@ -242,7 +243,7 @@ func crowdedReads() map[string][]expansiveCase {
 		/api/v1/status/config /api/v1/status/flags /api/v1/status/runtimeinfo /api/v1/status/buildinfo /api/v1/status/tsdb/blocks
 		/api/v1/status/user /api/v1/status/walreplay /api/v1/status/active_queries /api/v1/status/expensive_queries /api/v1/status/nodes /api/v1/status/problems
 		/api/v1/status/remote_write /api/v1/status/overview /api/v1/status/replication /api/v1/status/retention /api/v1/status/usage
-		/api/v2/status /api/v2/receivers /api/v2/alerts /api/v2/alerts/groups /api/v2/silences /api/v2/history
+		/api/v2/status /api/v2/receivers /api/v2/alerts /api/v2/alerts/groups /api/v2/silences /api/v2/history /api/v2/history/alerts
 		push:/-/healthy push:/-/ready push:/metrics push:/api/v1/metrics push:/api/v1/status`) {
 		targets[path] = ""
 	}

@@ -286,7 +286,7 @@ func (m *isolation) showMarkers(reading []routeCall) {
 		"GET /api/v1/rules", "GET /api/v1/alerts", "GET /api/v1/status/tsdb", "GET /api/v1/status/empty", "GET /api/v1/status/usage",
 		"GET /api/v1/pushed_groups/series", "POST /api/v1/rules/backtest", "GET /api/v1/export/chunks",
 		"GET /config/v1/rules", "GET /config/v1/rules/{namespace}", "GET /config/v1/rules/{namespace}/{group}",
-		"GET /api/v2/alerts", "GET /api/v2/alerts/groups", "GET /api/v2/silences", "GET /api/v2/history",
+		"GET /api/v2/alerts", "GET /api/v2/alerts/groups", "GET /api/v2/silences", "GET /api/v2/history", "GET /api/v2/silences/preview",
 	} {
 		if !found[fmt.Sprint(false, pattern)] {
 			m.t.Errorf("%s shows no marker to a user without a scope", pattern)

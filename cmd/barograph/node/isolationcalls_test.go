@@ -107,6 +107,8 @@ func (m *isolation) parametersOf(r access.Route) (all []url.Values) {
 		add(everything, "check_selectors", "true")
 	case "GET /api/v2/alerts", "GET /api/v2/alerts/groups", "GET /api/v2/silences", "GET /api/v2/routes":
 		add(everything, "filter", `team="rival"`)
+	case "GET /api/v2/silences/preview":
+		add(everything, "matchersText", `alertname=~".+"`)
 	case "GET /api/v1/pushed_groups":
 		add(everything, "search", "rival")
 	case "GET /api/v1/pushed_groups/series":
@@ -316,6 +318,8 @@ rules:
 		{method: http.MethodDelete, path: "/api/v2/silence/" + m.rivalSilence},
 		{method: http.MethodGet, path: "/api/v2/silence/" + m.rivalSilence},
 		{method: http.MethodGet, path: "/api/v2/history?alert=" + m.rivalAlert},
+		{method: http.MethodGet, path: "/api/v2/history/alerts?alert=" + m.rivalAlert},
+		{method: http.MethodGet, path: "/api/v2/silences/preview?matchersText=team=rival&id=" + m.rivalSilence},
 	}
 }
 

@@ -1549,8 +1549,9 @@ paths:
     get:
       tags: [alertmanager]
       operationId: routes
-      summary: Lists the routes of an alert whose labels are given as equalities in `filter`.
+      summary: Lists the routes of an alert whose labels are given as equalities in `filter` or `matchersText`.
       parameters:
+      - {name: matchersText, in: query, description: Labels in one text., schema: {type: string}}
       - $ref: '#/components/parameters/filter'
       responses:
         '200':
@@ -1625,6 +1626,45 @@ paths:
             application/json:
               schema: {type: array, items: {$ref: '#/components/schemas/SentNotification'}}
         default: {$ref: '#/components/responses/AlertmanagerError'}
+  /api/v2/history/alerts:
+    get:
+      tags: [alertmanager]
+      operationId: resolvedAlerts
+      summary: Lists the alerts that have resolved recently, the last one first.
+      parameters:
+      - {name: alert, in: query, description: The `id` of an alert., schema: {type: string}}
+      responses:
+        '200':
+          description: The result.
+          content:
+            application/json:
+              schema: {type: array, items: {$ref: '#/components/schemas/FiringAlert'}}
+        default: {$ref: '#/components/responses/AlertmanagerError'}
+  /api/v2/silences/preview:
+    get:
+      tags: [alertmanager]
+      operationId: previewSilence
+      summary: Lists the firing alerts that a silence would mute.
+      parameters:
+      - {name: matchersText, in: query, description: The matchers in one text., schema: {type: string}}
+      - {name: id, in: query, description: The silence that it would change or recreate., schema: {type: string}}
+      responses:
+        '200':
+          description: The result.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [total, alerts]
+                properties:
+                  owner: {type: string}
+                  problem: {type: string, description: Why the matchers would be refused.}
+                  total: {type: integer}
+                  alerts:
+                    type: array
+                    description: The first 50.
+                    items: {type: object, properties: {id: {type: string}, labels: {$ref: '#/components/schemas/Labels'}}}
+        default: {$ref: '#/components/responses/AlertmanagerError'}
   /api/v2/silences:
     get:
       tags: [alertmanager]
@@ -1656,7 +1696,7 @@ paths:
           description: The result.
           content:
             application/json:
-              schema: {type: object, properties: {silenceID: {type: string}}}
+              schema: {type: object, properties: {silenceID: {type: string}, repeated: {type: boolean}}}
         default: {$ref: '#/components/responses/AlertmanagerError'}
   /api/v2/silence/{id}:
     get:
@@ -1697,7 +1737,7 @@ paths:
           description: The result.
           content:
             application/json:
-              schema: {type: object, properties: {silenceID: {type: string}}}
+              schema: {type: object, properties: {silenceID: {type: string}, repeated: {type: boolean}}}
         default: {$ref: '#/components/responses/AlertmanagerError'}
   /api/v1/pushed_groups:
     get:
@@ -2594,7 +2634,7 @@ components:
         status:
           type: object
           properties:
-            state: {enum: [active, suppressed]}
+            state: {enum: [active, suppressed, resolved]}
             silencedBy: {type: array, items: {type: string}}
             inhibitedBy: {type: array, items: {type: string}}
             mutedBy: {type: array, items: {type: string}}
@@ -2621,7 +2661,7 @@ components:
         error: {type: string}
     Silence:
       type: object
-      required: [matchers, endsAt]
+      required: [endsAt]
       properties:
         id: {type: string}
         matchers:
@@ -2637,6 +2677,9 @@ components:
         owner: {type: string}
         alert: {type: string, description: 'The `id` of the alert that it acknowledges.'}
         foreign: {type: boolean, description: 'The user may not change it, and sees only its equalities.'}
+        matchersText: {type: string, writeOnly: true, description: 'The matchers in one text, in place of `matchers`.'}
+        ifUpdatedAt: {type: string, format: date-time, writeOnly: true, description: 'The change gets 409 if the silence has ended, or has another `updatedAt`.'}
+        requestKey: {type: string, writeOnly: true, description: Requests with the same key create at most one silence.}
     CatalogCounts: {type: object, properties: {added: {type: integer}, skipped: {type: integer}, rejected: {type: integer}}}
     ChunkImport:
       type: object

@@ -155,7 +155,9 @@ var requests = []request{
 	{path: "/api/v2/alerts?filter=alertname=Described&silenced=true"},
 	{path: "/api/v2/alerts/groups?filter=alertname=Described&muted=false"},
 	{path: "/api/v2/silences"},
+	{path: "/api/v2/silences/preview?matchersText=alertname=Other"},
 	{path: "/api/v2/history?alert=0123456789abcdef"},
+	{path: "/api/v2/history/alerts?alert=0123456789abcdef"},
 
 	{path: "/api/v1/cluster/status"},
 	{path: "/api/v1/status/nodes"},

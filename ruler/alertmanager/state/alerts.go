@@ -80,10 +80,13 @@ func (c *contents) expire(ref AlertRef, now int64) bool {
 }
 
 // forget removes a resolved alert, unless it has fired again.
-func (c *contents) forget(ref AlertRef) {
+func (c *contents) forget(ref AlertRef, now int64) {
 	for _, t := range []*table[Hash, *Alert]{&c.posted, &c.own} {
 		if a := t.rows[ref.ID]; a != nil && a.Resolved && a.EndsAt == ref.EndsAt {
 			t.remove(ref.ID)
+			if c.guarded {
+				c.keepResolved(ref.ID, a, now)
+			}
 		}
 	}
 }

@@ -10,11 +10,12 @@ import (
 
 // The budgets, in bytes. The size of a record is an upper limit of its size in a snapshot.
 const (
-	PostedBytes  = 16 << 20
-	OwnBytes     = 8 << 20
-	SilenceBytes = 6 << 20
-	LogBytes     = 6 << 20
-	HistoryBytes = 2 << 20
+	PostedBytes   = 16 << 20
+	OwnBytes      = 8 << 20
+	SilenceBytes  = 6 << 20
+	LogBytes      = 6 << 20
+	HistoryBytes  = 2 << 20
+	ResolvedBytes = 4 << 20
 )
 
 // The size of a record without its texts and sets.

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/storage/backoff"
 	"github.com/barograph-db/barograph/storage/wallclock"
 )
@@ -24,6 +25,7 @@ const (
 // Group is the part of peers.Peers that changes the state.
 type Group interface {
 	Propose(ctx context.Context, state string, command []byte) (result []byte, err error)
+	AllSupport(version uint8) bool
 }
 
 // Client changes a State through its Raft group.
@@ -37,12 +39,27 @@ type Client struct {
 
 // Propose commits a command with the current time. After an error the command may still take effect.
 func (c Client) Propose(ctx context.Context, cmd Command) (Result, error) {
-	cmd.Now, cmd.Version = c.Clock.Now().UnixMilli(), fairVersion
+	cmd.Now, cmd.Version = c.Clock.Now().UnixMilli(), guardedVersion
+	if !c.Group.AllSupport(protocol.GuardedSilences) {
+		// Until the upgrade is finalized, this node's copy of the state decides. That misses only changes at the same moment.
+		cmd.Version = fairVersion
+		if r, stop := c.guardLocally(cmd); stop {
+			return r, nil
+		}
+	}
+
 	result, err := c.Group.Propose(ctx, Name, cmd.Encode())
 	if err != nil {
 		return Result{}, err
 	}
 	return DecodeResult(result)
+}
+
+func (s *State) guardLocally(cmd Command) (r Result, stop bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	stop = cmd.SetSilence != nil && cmd.SetSilence.guard(s.mu.silences.rows, cmd.Now, &r)
+	return r, stop
 }
 
 // Export returns the encoded records of the state, by their keys.

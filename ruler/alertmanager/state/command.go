@@ -13,6 +13,8 @@ const (
 	version = 1
 	// fairVersion is that of the commands to which the budgets in fair.go apply. They have the same fields.
 	fairVersion = 2
+	// guardedVersion is that of the commands which SetSilence.guard may stop, and whose steps keep resolved alerts and their failures.
+	guardedVersion = 3
 )
 
 // Command is a change of the state. Apart from Now, it has Post and Renew, or one of the other fields.
@@ -55,6 +57,8 @@ type SetSilence struct {
 	Silence Silence `json:"silence"`
 	// Replaces is the ID of the silence to change, if any.
 	Replaces string `json:"replaces,omitempty"`
+	// IfUpdatedAt refuses the change if that silence has ended, or has another UpdatedAt. 0 sets no condition.
+	IfUpdatedAt int64 `json:"ifUpdatedAt,omitempty"`
 }
 
 // Claim makes a node the dispatcher, if the current one is still as the node has seen it.
@@ -98,6 +102,8 @@ const (
 	Invalid  Refusal = "invalid"
 	NotFound Refusal = "not found"
 	Full     Refusal = "full"
+	// Conflict is for the change of a silence that is no longer as its editor has seen it.
+	Conflict Refusal = "conflict"
 	// Fenced is for a Claim or a Step that comes too late.
 	Fenced Refusal = "fenced"
 )
@@ -107,7 +113,7 @@ type Result struct {
 	// Refusal is set if the command, or some of its records, had no effect. Err has the first reason.
 	Refusal Refusal `json:"refusal,omitempty"`
 	Err     string  `json:"error,omitempty"`
-	// Refused counts the records that were left out, and Skipped those of an Import that were there already.
+	// Refused counts the records that were left out, and Skipped those that were there already.
 	Refused int `json:"refused,omitempty"`
 	Skipped int `json:"skipped,omitempty"`
 	// Evicted counts the resolved alerts that made room for firing ones before their ends were sent.
@@ -142,7 +148,7 @@ func decodeCommand(b []byte) (c Command, err error) {
 	if err := json.Unmarshal(b, &c); err != nil {
 		return c, err
 	}
-	if c.Version != version && c.Version != fairVersion {
+	if c.Version < version || c.Version > guardedVersion {
 		return c, versionError(c.Version)
 	}
 	if s := c.Step; slices.Contains(c.Post, nil) || s != nil && (slices.Contains(s.Own, nil) || slices.Contains(s.Log, nil) || slices.Contains(s.History, nil)) {

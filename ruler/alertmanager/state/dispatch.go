@@ -37,8 +37,9 @@ func (c *contents) step(s *Step, now int64, r *Result) {
 	}
 	c.endAcknowledgements(resolved, now)
 	for _, ref := range s.Forget {
-		c.forget(ref)
+		c.forget(ref, now)
 	}
+	c.trimResolved()
 	for _, e := range s.Log {
 		c.log.remove(e.Key) // If the new entry does not fit, the old one could make the next dispatcher skip a notification.
 		if len(e.Firing)+len(e.Uncertain) == 0 {
@@ -54,8 +55,7 @@ func (c *contents) step(s *Step, now int64, r *Result) {
 	}
 }
 
-// addHistory appends notifications. Each replaces the last one of its group if that is the same one, or has failed in the same way,
-// so that a receiver that is down does not displace all other history.
+// addHistory appends notifications. Each may supersede the last one of its group.
 func (c *contents) addHistory(added []*Notification) {
 	if len(added) == 0 {
 		return
@@ -65,7 +65,8 @@ func (c *contents) addHistory(added []*Notification) {
 	kept, size, failures := len(all), 0, 0
 	for _, n := range slices.Backward(all) {
 		next := later[n.Key]
-		if later[n.Key] = n; next != nil && next.Err == n.Err && (next.At == n.At || n.Err != "") {
+		later[n.Key] = n
+		if next != nil && c.supersedes(next, n) {
 			continue
 		}
 		if n.Err != "" && c.fair {
@@ -81,4 +82,18 @@ func (c *contents) addHistory(added []*Notification) {
 		all[kept] = n
 	}
 	c.history = slices.Clone(all[kept:])
+}
+
+// supersedes reports whether a notification is the same as an earlier one, or a retry that has failed in the same way. So a receiver
+// that is down does not displace all other history. A failure stays if the next attempt says something else about one of its alerts.
+func (c *contents) supersedes(next, earlier *Notification) bool {
+	switch {
+	case next.Err != earlier.Err:
+		return false
+	case next.At == earlier.At:
+		return true
+	case next.Err == "":
+		return false
+	}
+	return !c.guarded || next.Firing.hasAll(earlier.Firing) && next.Resolved.hasAll(earlier.Resolved)
 }

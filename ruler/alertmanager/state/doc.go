@@ -22,7 +22,8 @@
 //
 // Each kind of record has a budget, of which owners may use a share (budget.go). Posted alerts and silences are refused beyond
 // it. A Step never is: copies and log entries that do not fit are left out and counted, and history gives way to newer history.
-// Commands of the second version also keep a storm from crowding out the rest (fair.go).
+// Commands of the second version also keep a storm from crowding out the rest (fair.go). Those of the third keep resolved
+// alerts beside the history (resolved.go), and refuse the edit of a silence that has changed meanwhile (silences.go).
 //
 // # Backups and standbys
 //

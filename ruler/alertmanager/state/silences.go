@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 )
@@ -11,16 +12,69 @@ import (
 // silenceRetention is how long a silence stays after its end, as in Alertmanager.
 const silenceRetention = 120 * time.Hour
 
+// Finds reports whether the user may change the silence with the ID, which may be nil.
+func (ref SilenceRef) Finds(s *Silence) bool {
+	return s != nil && (ref.Owner == "" || ref.Owner == s.Owner)
+}
+
 func (c *contents) findSilence(ref SilenceRef, r *Result) *Silence {
 	s := c.silences.rows[ref.ID]
-	if s == nil || ref.Owner != "" && ref.Owner != s.Owner {
+	if !ref.Finds(s) {
 		r.refuse(NotFound, errors.New("silence not found"))
 		return nil
 	}
 	return s
 }
 
+// guard reports whether the command would repeat an earlier one, acknowledge an alert twice, or undo a change that its sender has
+// not seen. It then sets the result.
+func (cmd *SetSilence) guard(silences map[string]*Silence, now int64, r *Result) (stop bool) {
+	s := &cmd.Silence
+	if same := cmp.Or(silences[s.ID], sameAcknowledgement(s, silences, now)); same != nil {
+		r.SilenceID, r.Skipped = same.ID, 1
+		return true
+	}
+
+	old := silences[cmd.Replaces]
+	switch {
+	case cmd.IfUpdatedAt == 0 || !(SilenceRef{cmd.Replaces, s.Owner}).Finds(old):
+		return false
+	case old.EndsAt <= now:
+		r.refuse(Conflict, errors.New("the silence has ended or been replaced meanwhile, so nothing was saved"))
+	case old.UpdatedAt == cmd.IfUpdatedAt:
+		return false
+	case old.saysTheSame(s): // An earlier attempt has made this change.
+		r.SilenceID, r.Skipped = old.ID, 1
+	default:
+		r.refuse(Conflict, errors.New("the silence has been changed meanwhile, so nothing was saved"))
+	}
+	return true
+}
+
+// saysTheSame reports whether two silences agree in all that an edit can change.
+func (s *Silence) saysTheSame(o *Silence) bool {
+	return slices.Equal(s.Matchers, o.Matchers) && s.StartsAt == o.StartsAt && s.EndsAt == o.EndsAt &&
+		s.CreatedBy == o.CreatedBy && s.Comment == o.Comment && maps.Equal(s.Annotations, o.Annotations)
+}
+
+// sameAcknowledgement returns an active acknowledgement with the owner and the alert of s, or nil. All replicas find the same one.
+func sameAcknowledgement(s *Silence, silences map[string]*Silence, now int64) (found *Silence) {
+	if s.Alert == 0 {
+		return nil
+	}
+	for _, other := range silences {
+		same := other.Alert == s.Alert && other.Owner == s.Owner && other.EndsAt > now
+		if same && (found == nil || other.ID < found.ID) {
+			found = other
+		}
+	}
+	return found
+}
+
 func (c *contents) setSilence(cmd *SetSilence, now int64, r *Result) {
+	if c.guarded && cmd.guard(c.silences.rows, now, r) {
+		return
+	}
 	s := &cmd.Silence
 	if c.silences.rows[s.ID] != nil { // The command was repeated, since its outcome was unknown.
 		r.SilenceID = s.ID
@@ -41,7 +95,11 @@ func (c *contents) setSilence(cmd *SetSilence, now int64, r *Result) {
 	} else {
 		s.StartsAt = max(s.StartsAt, now)
 	}
-	if s.UpdatedAt = now; s.ID == "" || len(s.Matchers) == 0 || s.EndsAt <= max(s.StartsAt, now) {
+	s.UpdatedAt = now
+	if c.guarded && s.ID == cmd.Replaces { // The next editor must notice this change, whatever the clocks say.
+		s.UpdatedAt = max(now, cmd.IfUpdatedAt+1)
+	}
+	if s.ID == "" || len(s.Matchers) == 0 || s.EndsAt <= max(s.StartsAt, now) {
 		r.refuse(Invalid, errors.New("a silence must have matchers, and must end in the future and after its start"))
 		return
 	}

@@ -26,8 +26,11 @@ type contents struct {
 	posted, own table[Hash, *Alert]
 	silences    table[string, *Silence]
 	log         table[Hash, *Entry]
-	history     []*Notification // the oldest first; its elements are never overwritten
+	history     []*Notification     // the oldest first; its elements are never overwritten
+	resolved    table[Hash, *Alert] // see keepResolved
 
+	// guarded is set if the command that is being applied has guardedVersion.
+	guarded bool
 	// fair is set if the command that is being applied has fairVersion. The remaining fields are for such commands.
 	fair                   bool
 	postedNames, ownNames  nameUsage
@@ -38,6 +41,7 @@ func newContents() contents {
 	c := contents{
 		posted: newTable[Hash, *Alert]("posted alerts", PostedBytes), own: newTable[Hash, *Alert]("copies of alerts", OwnBytes),
 		silences: newTable[string, *Silence]("silences", SilenceBytes), log: newTable[Hash, *Entry]("entries of the notification log", LogBytes),
+		resolved: newTable[Hash, *Alert]("resolved alerts", ResolvedBytes),
 	}
 	c.trackFairBudgets()
 	return c
@@ -57,6 +61,8 @@ type View struct {
 	Silences    map[string]*Silence
 	Log         map[Hash]*Entry
 	History     []*Notification // the oldest first
+	// Resolved has recent alerts that have left Posted and Own. One that has fired again since is also there.
+	Resolved map[Hash]*Alert
 }
 
 // View returns the current state, and a channel that is closed by the next command. A record that has not changed is the same
@@ -67,7 +73,7 @@ func (s *State) View() (View, <-chan struct{}) {
 	c := &s.mu.contents
 	return View{
 		Dispatcher: c.dispatcher, Posted: c.posted.read(), Own: c.own.read(), Silences: c.silences.read(), Log: c.log.read(),
-		History: slices.Clip(c.history),
+		History: slices.Clip(c.history), Resolved: c.resolved.read(),
 	}, s.mu.changed
 }
 
@@ -116,7 +122,7 @@ func (*State) Reads(command []byte) error {
 	var c struct {
 		Version int `json:"version"`
 	}
-	if json.Unmarshal(command, &c) == nil && c.Version > fairVersion {
+	if json.Unmarshal(command, &c) == nil && c.Version > guardedVersion {
 		return versionError(c.Version)
 	}
 	return nil // Apply refuses what no version can read.
@@ -132,7 +138,7 @@ func (s *State) Apply(command []byte) []byte {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.mu.fair = cmd.Version >= fairVersion
+	s.mu.fair, s.mu.guarded = cmd.Version >= fairVersion, cmd.Version >= guardedVersion
 	switch c := &s.mu.contents; {
 	case cmd.SetSilence != nil:
 		c.setSilence(cmd.SetSilence, cmd.Now, &r)
@@ -167,13 +173,17 @@ type snapshot struct {
 	Silences   []*Silence      `json:"silences,omitempty"`
 	Log        []*Entry        `json:"log,omitempty"`
 	History    []*Notification `json:"history,omitempty"`
+	Resolved   []*Alert        `json:"resolved,omitempty"`
 }
 
 // Snapshot implements consensus.State. It returns nothing for an empty state, which earlier releases can then do without.
 func (s *State) Snapshot() ([]byte, error) {
 	s.mu.Lock()
 	c := &s.mu.contents
-	all := snapshot{version, c.dispatcher, append(c.posted.sorted(), c.own.sorted()...), c.silences.sorted(), c.log.sorted(), c.history}
+	all := snapshot{
+		Version: version, Dispatcher: c.dispatcher, Alerts: append(c.posted.sorted(), c.own.sorted()...), Silences: c.silences.sorted(),
+		Log: c.log.sorted(), History: c.history, Resolved: c.resolved.sorted(),
+	}
 	s.mu.Unlock()
 	if all.Dispatcher.Term == 0 && len(all.Alerts)+len(all.Silences)+len(all.Log) == 0 {
 		return nil, nil
@@ -193,13 +203,17 @@ func (s *State) Restore(b []byte) error {
 	if all.Version != version {
 		return versionError(all.Version)
 	}
-	if slices.Contains(all.Alerts, nil) || slices.Contains(all.Silences, nil) || slices.Contains(all.Log, nil) || slices.Contains(all.History, nil) {
+	hasNullAlert := slices.Contains(all.Alerts, nil) || slices.Contains(all.Resolved, nil)
+	if hasNullAlert || slices.Contains(all.Silences, nil) || slices.Contains(all.Log, nil) || slices.Contains(all.History, nil) {
 		return errors.New("decode the state of Alertmanager: a record is null")
 	}
 	c := newContents()
 	c.dispatcher, c.history = all.Dispatcher, all.History
 	for _, a := range all.Alerts {
 		c.tableOf(a).set(a.ID(), a)
+	}
+	for _, a := range all.Resolved {
+		c.resolved.set(a.ID(), a)
 	}
 	for _, silence := range all.Silences {
 		c.silences.set(silence.ID, silence)

@@ -2,6 +2,7 @@ package state
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -45,7 +46,7 @@ func (m *machine) view() View {
 func (m *machine) post(alerts ...*Alert) Result { return m.do(Command{Post: alerts}) }
 
 func (m *machine) silence(s Silence, replaces string) Result {
-	return m.do(Command{SetSilence: &SetSilence{s, replaces}})
+	return m.do(Command{SetSilence: &SetSilence{Silence: s, Replaces: replaces}})
 }
 
 // step commits the next step, after a claim if there is no dispatcher.
@@ -309,8 +310,10 @@ func TestReplicasAgree(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	m, restarted := newMachine(t), newMachine(t)
 	for i := range 400 {
+		m.version = version + i*guardedVersion/400
+		restarted.version = m.version
 		owner, id := []string{"", "a", "b"}[rng.IntN(3)], fmt.Sprint(rng.IntN(i+1))
-		a, s, kind := firing(owner, fmt.Sprint(rng.IntN(5))), silenceOf(owner, fmt.Sprint(i)), rng.IntN(7)
+		a, s, kind := firing(owner, fmt.Sprint(rng.IntN(5))), silenceOf(owner, fmt.Sprint(i)), rng.IntN(8)
 		s.RegexBytes, s.Alert, s.EndsAt = rng.IntN(500_000), a.ID(), m.now+10*minute
 		require.NoError(t, restarted.Restore(restarted.snapshot()))
 		var results []Result
@@ -323,6 +326,10 @@ func TestReplicasAgree(t *testing.T) {
 				func() Result { return each.silence(s, id) },
 				func() Result { return each.do(Command{ExpireSilence: &SilenceRef{id, owner}}) },
 				func() Result { return each.step(Step{Expire: []AlertRef{{a.ID(), a.EndsAt}}}) },
+				func() Result {
+					known := cmp.Or(each.view().Posted[a.ID()], a)
+					return each.step(Step{Forget: []AlertRef{{a.ID(), known.EndsAt}}})
+				},
 				func() Result {
 					return each.step(Step{History: []*Notification{{Key: a.ID(), At: each.now, Err: owner}}})
 				},
@@ -348,7 +355,7 @@ func TestVersion1(t *testing.T) {
 	}
 	require.Equal(t, string(want), string(m.snapshot()))
 
-	require.ErrorContains(t, m.Reads([]byte(`{"version":3}`)), "version 3")
+	require.ErrorContains(t, m.Reads([]byte(`{"version":4}`)), "version 4")
 	for _, bad := range []string{`{"version":2}`, `{}`, `{"version":1,"log":[null]}`, `{"version":1,"log":[{"firing":"AAAA"}]}`, `{"version":1`} {
 		require.Error(t, m.Restore([]byte(bad)), bad)
 	}
@@ -373,4 +380,15 @@ func FuzzState(f *testing.F) {
 			require.NotEmpty(t, r.Key())
 		}
 	})
+}
+
+// The previous release ignores the condition, so its commands must too.
+func TestConditionNeedsItsVersion(t *testing.T) {
+	for commandVersion, want := range map[int]Refusal{fairVersion: "", guardedVersion: Conflict} {
+		m := newMachine(t)
+		m.version = commandVersion
+		m.silence(silenceOf("", "1"), "")
+		outdated := &SetSilence{Silence: silenceOf("", "2"), Replaces: "1", IfUpdatedAt: m.now - 1}
+		require.Equal(t, want, m.do(Command{SetSilence: outdated}).Refusal)
+	}
 }

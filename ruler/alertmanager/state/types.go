@@ -45,6 +45,10 @@ func (s Set) Has(h Hash) bool {
 	return found
 }
 
+func (s Set) hasAll(other Set) bool {
+	return !slices.ContainsFunc(other, func(h Hash) bool { return !s.Has(h) })
+}
+
 // MarshalJSON encodes the hashes as one string, which is half as long as a list of numbers.
 func (s Set) MarshalJSON() ([]byte, error) {
 	b := make([]byte, 0, 8*len(s))

@@ -1,0 +1,63 @@
+package alertmanager
+
+import (
+	"net/http"
+
+	"github.com/prometheus/common/model"
+
+	"github.com/barograph-db/barograph/ruler/alertmanager/state"
+)
+
+// maxPreviewed is the number of alerts that a preview lists.
+const maxPreviewed = 50
+
+type preview struct {
+	// Owner is the one that the silence would have.
+	Owner string `json:"owner,omitempty"`
+	// Problem says why the matchers would be refused.
+	Problem string `json:"problem,omitempty"`
+	// Total counts the firing alerts that the silence would mute. Alerts has the first of them.
+	Total  int              `json:"total"`
+	Alerts []previewedAlert `json:"alerts"`
+}
+
+type previewedAlert struct {
+	ID     alertID        `json:"id"`
+	Labels model.LabelSet `json:"labels"`
+}
+
+// previewSilence says what a silence would mute while it is active. The parameters matchersText and id are those of postSilence.
+func (a *Alertmanager) previewSilence(r *request) (any, error) {
+	s := &state.Silence{Owner: r.user.Owner()}
+	if id := r.query.Get("id"); id != "" {
+		old := a.client.Silence(id)
+		if !(state.SilenceRef{ID: id, Owner: s.Owner}).Finds(old) {
+			return nil, failf(http.StatusNotFound, "silence not found")
+		}
+		s.Owner = old.Owner
+	}
+
+	result := &preview{Owner: s.Owner, Alerts: []previewedAlert{}}
+	if err := r.readTypedMatchers(r.query.Get("matchersText"), s); err != nil {
+		result.Problem = err.Error()
+		return result, nil
+	}
+
+	// The board compiles the matchers again, as it would for the saved silence.
+	if err := r.take(int64(s.RegexBytes)); err != nil {
+		return nil, err
+	}
+	candidate := &silence{Silence: s, matchers: &compiled{kept: s.Matchers}}
+	return result, a.look(func(b *board, _ *state.View) error {
+		for _, it := range b.visible(r) {
+			if !b.covers(candidate, it) {
+				continue
+			}
+			result.Total++
+			if result.Total <= maxPreviewed {
+				result.Alerts = append(result.Alerts, previewedAlert{alertID(it.id), it.Labels})
+			}
+		}
+		return nil
+	})
+}
