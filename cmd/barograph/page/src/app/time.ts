@@ -22,7 +22,8 @@ export function readTime(text: string, inUTC = utc.get()): number | undefined {
   if (!m) return undefined
   const [y, mo, d, h, mi, s] = m.slice(1, 7).map((n) => Number(n ?? 0)) as [number, number, number, number, number, number]
   const ms = inUTC || m[7] ? Date.UTC(y, mo - 1, d, h, mi, s) : new Date(y, mo - 1, d, h, mi, s).getTime()
-  return Number.isNaN(ms) || mo < 1 || mo > 12 || d < 1 || d > 31 || h > 23 || mi > 59 || s > 59 ? undefined : ms
+  const daysInMonth = new Date(Date.UTC(y, mo, 0)).getUTCDate()
+  return y < 100 || mo < 1 || mo > 12 || d < 1 || d > daysInMonth || h > 23 || mi > 59 || s > 59 ? undefined : ms
 }
 
 const units: [string, number][] = [

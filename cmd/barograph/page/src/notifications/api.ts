@@ -1,18 +1,19 @@
-import { requestHeaders } from '../app/api'
+import { change } from '../app/api'
 import { may, user } from '../app/user'
 import type { Labels } from '../app/words'
-import { nodeUrl } from '../status/snippet'
 import type { Matcher } from './matchers'
 
-/** Firing is an alert of the built-in Alertmanager. */
+/** Firing is an alert of the built-in Alertmanager. Those from api/v2/history/alerts have resolved. */
 export interface Firing {
   id: string
   fingerprint: string
   labels: Labels
   annotations: Labels
+  generatorURL?: string
   startsAt: string
+  endsAt: string
   receivers: { name: string }[]
-  status: { silencedBy: string[]; inhibitedBy: string[]; mutedBy: string[] }
+  status: { state: 'active' | 'suppressed' | 'resolved'; silencedBy: string[]; inhibitedBy: string[]; mutedBy: string[] }
   owner?: string
   /** It is missing if another server has posted the alert. */
   rule?: string
@@ -25,6 +26,7 @@ export interface Silence {
   matchers: Matcher[]
   startsAt: string
   endsAt: string
+  updatedAt: string
   createdBy: string
   comment: string
   annotations: Labels
@@ -57,34 +59,14 @@ export const refreshInterval = 10_000
 /** mayChange reports whether the user may post to a path of API v2 on this node. */
 export const mayChange = (path: string): boolean => may(`api/v2/${path}`, 'POST') && !user.site?.standby
 
-// A test notification and its end may each take half a minute.
-const timeout = 70_000
+/** endSilence ends a silence, unless it has ended already. */
+export const endSilence = (id: string): Promise<void> => change('DELETE', `api/v2/silence/${encodeURIComponent(id)}`)
 
-/** change posts a body to a path of API v2, or without one deletes the path. It throws the reason of a failure. */
-export async function change<T>(path: string, body?: unknown): Promise<T> {
-  const headers = new Headers(requestHeaders)
-  headers.set('Content-Type', 'application/json')
-  let response: Response
-  try {
-    const method = body ? 'POST' : 'DELETE'
-    response = await fetch(`${nodeUrl}/api/v2/${path}`, {
-      method,
-      headers,
-      body: JSON.stringify(body),
-      signal: AbortSignal.timeout(timeout),
-    })
-  } catch {
-    throw new Error('The node is not responding.')
-  }
-  const text = (await response.text()).trim()
-  if (response.ok) return JSON.parse(text || 'null')
-  throw new Error(text.startsWith('"') ? JSON.parse(text) : text.slice(0, 300) || `The node responded with status ${response.status}.`)
-}
-
-export type Muting = 'firing' | 'acknowledged' | 'silenced' | 'inhibited' | 'muted'
+export type Muting = 'firing' | 'acknowledged' | 'silenced' | 'inhibited' | 'muted' | 'resolved'
 
 /** mutingOf says what keeps an alert from being notified. The state muted is for time intervals. */
 export function mutingOf({ status }: Firing, silences: Map<string, Silence>): Muting {
+  if (status.state === 'resolved') return 'resolved'
   if (status.silencedBy.length) return status.silencedBy.every((id) => silences.get(id)?.alert) ? 'acknowledged' : 'silenced'
   if (status.inhibitedBy.length) return 'inhibited'
   return status.mutedBy.length ? 'muted' : 'firing'
@@ -96,11 +78,12 @@ export function ruleKey(owner: string | undefined, labels: Labels, before?: Labe
   return JSON.stringify([owner ?? '', pairs.sort(([a], [b]) => (a < b ? -1 : 1))])
 }
 
-/** failingOf returns the integrations whose last attempt for a group of the alert has failed. */
-export function failingOf({ labels, receivers }: Firing, failures: Sent[]): Sent[] {
-  return failures.filter(
+/** failingOf names the receivers and integrations whose last attempt for a group of the alert has failed. */
+export function failingOf({ labels, receivers }: Firing, failures: Sent[]): string[] {
+  const failing = failures.filter(
     (s) => receivers.some((r) => r.name === s.receiver) && Object.entries(s.groupLabels).every(([name, value]) => labels[name] === value),
   )
+  return [...new Set(failing.map((s) => `${s.receiver} ${s.integration}`))]
 }
 
 /** lastFailures returns the failed attempts that are the last ones for their group and integration. */

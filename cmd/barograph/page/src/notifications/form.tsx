@@ -1,150 +1,195 @@
-import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'
+import { useAction } from '../app/action'
+import { change } from '../app/api'
 import { type Asked, useAsk } from '../app/asked'
 import { Loaded } from '../app/parts'
-import { hrefTo } from '../app/place'
-import { Setting } from '../app/settings'
-import { readSpan, readTime, showSpan, showTime } from '../app/time'
+import { go, hrefTo } from '../app/place'
+import { useSetting, utc } from '../app/settings'
+import { showTime } from '../app/time'
 import { user } from '../app/user'
+import type { Labels } from '../app/words'
 import { plural } from '../status/plural'
 import { Card } from '../ui/card'
 import { Chips } from '../ui/marks'
-import { change, type Firing, refreshInterval, type Silence } from './api'
-import { readMatchers, showMatcher, showMatchers } from './matchers'
-import { useAction } from './parts'
+import { refreshInterval, type Silence } from './api'
+import { beginEdit, type Draft, lastAuthor, newDraft, type Purpose, periodOf } from './draft'
+import { showMatchers } from './matchers'
 
-const lastAuthor = new Setting('author', '')
-const defaultLength = 2 * 3600e3
-const maxPreviewed = 50
+/** Preview is what the node says that a silence would mute. */
+interface Preview {
+  owner?: string
+  /** Why the matchers would be refused. */
+  problem?: string
+  total: number
+  /** The first of them. */
+  alerts: { id: string; labels: Labels }[]
+}
 
 interface Props {
-  /** The silence to change. Without it, the texts fill in a new one. */
+  purpose: Purpose
+  /** The silence to edit or recreate, in its latest known state. */
   old?: Silence
-  matchers: string
-  comment: string
-  onSaved(id: string): void
+  /** The texts that a link has for a new silence. */
+  linked: { matchers: string; comment: string }
+  /** It loads the silences again. */
+  refresh(): void
+  /** It opens the form anew. */
+  restart(): void
 }
 
-/** firstDraft suggests two hours, or two more than an old silence has left. */
-function firstDraft({ old, matchers, comment }: Props) {
-  const createdBy = user.name && user.name !== 'anonymous' ? user.name : lastAuthor.get()
-  if (!old) return { matchers, start: 'now', length: showSpan(defaultLength), comment, createdBy }
-  const start = Date.parse(old.startsAt)
-  const left = Math.ceil((Date.parse(old.endsAt) - Math.max(start, Date.now())) / 60e3) * 60e3
-  return {
-    matchers: showMatchers(old.matchers),
-    start: start > Date.now() ? showTime(start) : 'now',
-    length: showSpan(Math.max(0, left) + defaultLength),
-    comment: old.comment,
-    createdBy: old.createdBy,
-  }
+const titles: Record<Purpose, string> = { create: 'New silence', edit: 'Extend or change the silence', recreate: 'Recreate the silence' }
+
+/** requestKey lets a form create at most one silence. It is kept in the browser's history, so it also outlasts Back and a reload. */
+function requestKey(): string {
+  if (!history.state?.requestKey) history.replaceState({ requestKey: crypto.getRandomValues(new Uint32Array(4)).join('-') }, '')
+  return history.state.requestKey
 }
 
-/** SilenceForm creates or changes a silence, and shows the alerts that it matches. */
-export function SilenceForm(props: Props) {
-  const { old, onSaved } = props
-  const [draft, setDraft] = useState(() => firstDraft(props))
-  const { run, pending, notice, dismiss } = useAction()
-  const matchers = readMatchers(draft.matchers)
-  const startsNow = /^\s*(now)?\s*$/.test(draft.start)
-  const start = startsNow ? Date.now() : readTime(draft.start)
-  const length = readSpan(draft.length)
-  const valid = typeof matchers !== 'string' && matchers.length > 0 && matchers
-  const asked = useAsk<Firing[]>(valid ? 'api/v2/alerts' : undefined, { filter: valid ? valid.map(showMatcher) : [] }, refreshInterval)
-  const matched = asked.error ? undefined : asked.data
-  const effect = [
-    matched && `Mutes ${plural(matched.length, 'firing alert')} now.`,
-    user.scope && 'It covers only the alerts that you can see.',
-  ]
-    .filter(Boolean)
-    .join(' ')
+/** useDraft has the state of the form, and sends it. */
+function useDraft({ purpose, old, linked, refresh }: Props) {
+  const [edited] = useState(() => (purpose === 'edit' && old ? beginEdit(old, Date.now()) : undefined))
+  const [draft, setDraft] = useState(
+    () => edited?.draft ?? newDraft(old ? showMatchers(old.matchers) : linked.matchers, old?.comment ?? linked.comment),
+  )
+
+  const [key] = useState(requestKey)
   const save = async () => {
-    if (typeof matchers === 'string') throw new Error(matchers)
-    if (start === undefined) throw new Error('The start must be "now", or a time such as 2026-01-31 22:00.')
-    if (!length) throw new Error('The duration must be a length of time such as 30m, 2h or 1d.')
-    const from = startsNow ? Date.now() : start
-    // The node takes the epoch for "now" by its own clock. An active silence must keep its start, or it would be replaced.
-    const startsAt = startsNow && old?.status.state === 'active' ? old.startsAt : new Date(startsNow ? 0 : start).toISOString()
-    const { comment, createdBy } = draft
-    const body = {
+    const period = periodOf(draft, Date.now(), edited)
+    if ('field' in period) throw new Error(period.text)
+    const json = {
       id: old?.id,
-      matchers,
-      startsAt,
-      endsAt: new Date(from + length).toISOString(),
-      comment,
-      createdBy,
+      ifUpdatedAt: edited?.silence.updatedAt,
+      requestKey: key,
+      matchersText: draft.matchers,
+      startsAt: new Date(period.start),
+      endsAt: new Date(period.end),
+      createdBy: draft.createdBy,
+      comment: draft.comment,
       annotations: old?.annotations,
     }
-    const { silenceID } = await change<{ silenceID: string }>('silences', body)
-    if (!old) lastAuthor.set(createdBy)
-    onSaved(silenceID)
+    const saved = await change<{ silenceID: string; repeated?: boolean }>('POST', 'api/v2/silences', { json }).finally(refresh)
+    if (!edited) lastAuthor.set(draft.createdBy)
+
+    // The list takes the form's place in the browser's history, unless the user has gone elsewhere meanwhile.
+    if (history.state?.requestKey === key) go('silences', { search: saved.silenceID }, true)
+    if (saved.repeated) return 'An earlier attempt had already saved this silence, so this one has changed nothing.'
+    return `Saved the silence, which ends at ${showTime(period.end)}.`
   }
-  const field = (name: keyof typeof draft, label: string, placeholder: string, hint?: ComponentChildren) => (
+  return { draft, setDraft, edited, key, save }
+}
+
+/** SilenceForm creates or changes a silence, and shows the alerts that it would mute. */
+export function SilenceForm(props: Props) {
+  useSetting(utc)
+  const { purpose, old, restart } = props
+  const { draft, setDraft, edited, key, save } = useDraft(props)
+  const { run, pending, error } = useAction('Save the silence', { id: key, form: true })
+  const hasMatchers = draft.matchers.trim() !== ''
+  const path = hasMatchers ? 'api/v2/silences/preview' : undefined
+  const preview = useAsk<Preview>(path, { matchersText: draft.matchers, id: old?.id }, refreshInterval)
+
+  const period = periodOf(draft, Date.now(), edited)
+  const mistakes: Partial<Draft> = { matchers: preview.data?.problem, ...('field' in period && { [period.field]: period.text }) }
+  const later = 'start' in period && period.start > Date.now() ? period.start : undefined
+  const hasEnded = !!edited && old?.status.state === 'expired'
+  const hasChanged = !!edited && old?.updatedAt !== edited.silence.updatedAt
+  const isBlocked = pending || hasEnded || hasChanged || Object.values(mistakes).some(Boolean)
+
+  const field = (name: keyof Draft, label: string, placeholder: string, hint?: string) => (
     <label class={`field silences-${name}`}>
       <span>{label}</span>
       <input
         name={name}
         value={draft[name]}
         placeholder={placeholder}
-        required={name === 'matchers' || name === 'comment'}
+        required={name === 'matchers' || (name === 'comment' && !edited)}
+        aria-invalid={!!mistakes[name]}
         autocomplete="off"
         spellcheck={name === 'comment'}
         onInput={(e) => setDraft((d) => ({ ...d, [name]: e.currentTarget.value }))}
       />
-      {hint && <span class="dim">{hint}</span>}
+      {(mistakes[name] ?? hint) && <span class={mistakes[name] ? 'bad' : 'dim'}>{mistakes[name] ?? hint}</span>}
     </label>
   )
   const submit = (e: Event) => {
     e.preventDefault()
-    run(save)
+    if (!isBlocked) void run(save)
   }
   return (
     <div class="stack">
-      <Card title={old ? 'Extend or change the silence' : 'New silence'}>
-        <form class="silences-form" onSubmit={submit} onInput={dismiss}>
-          {field('matchers', 'Matchers', 'alertname="DiskFull", instance=~"web-.*"', effect)}
+      <Card title={titles[purpose]}>
+        {!pending && (hasEnded || hasChanged) && <Conflict hasEnded={hasEnded} restart={restart} />}
+        <form class="silences-form" onSubmit={submit}>
+          {field('matchers', 'Matchers', 'alertname="DiskFull", instance=~"web-.*"', effectOf(preview, later))}
           {field('start', 'Start', 'now')}
-          {field('length', 'Duration', '2h', start !== undefined && length ? `until ${showTime(start + length)}` : undefined)}
+          {field('length', 'Duration', '2h', 'end' in period ? `until ${showTime(period.end)}` : undefined)}
           {field('createdBy', 'Created by', 'Your name')}
           {field('comment', 'Comment', 'Why are these alerts expected?')}
           <div class="row">
-            <button type="submit" class="silences-save" aria-disabled={pending}>
-              {old ? 'Save' : 'Create silence'}
+            <button type="submit" class="silences-save" aria-disabled={isBlocked}>
+              {pending ? 'Saving…' : edited ? 'Save' : 'Create silence'}
             </button>
-            <a class="button" href={hrefTo('silences')}>
-              Cancel
-            </a>
+            {!pending && (
+              <a class="button" href={hrefTo('silences')}>
+                Cancel
+              </a>
+            )}
           </div>
         </form>
-        {notice}
+        {error && (
+          <p role="alert" class="notice bad">
+            {error}
+          </p>
+        )}
       </Card>
-      <Card title="Alerts that this silence will mute">
-        {typeof matchers === 'string' || !matchers.length ? (
-          <p class="dim">{typeof matchers === 'string' ? matchers : 'Enter matchers to see which alerts the silence would mute.'}</p>
+      <Card title={later ? 'Alerts that this silence will mute if they still fire at its start' : 'Alerts that this silence will mute'}>
+        {hasMatchers && !mistakes.matchers ? (
+          <Loaded asked={preview}>{(found) => <Matches preview={found} />}</Loaded>
         ) : (
-          <Preview asked={{ ...asked, data: matched }} />
+          <p class="dim">Enter valid matchers to see which alerts the silence would mute.</p>
         )}
       </Card>
     </div>
   )
 }
 
-function Preview({ asked }: { asked: Asked<Firing[]> }) {
+function Conflict({ hasEnded, restart }: { hasEnded: boolean; restart(): void }) {
+  return hasEnded ? (
+    <p role="alert" class="notice warn">
+      This silence has ended or been replaced, so it cannot be changed. <a href={hrefTo('silences')}>Show all silences</a>
+    </p>
+  ) : (
+    <p role="alert" class="notice warn">
+      This silence has been changed since you opened it.{' '}
+      <button type="button" onClick={restart}>
+        Edit its current version
+      </button>
+    </p>
+  )
+}
+
+/** effectOf sums up a preview. It always has a text, so that the fields below it stay in place while the matchers are typed. */
+function effectOf({ data, loading, error }: Asked<Preview>, later?: number): string {
+  if (error) return 'It is unknown which alerts this mutes.'
+  if (!data) return loading ? 'Finding the alerts…' : 'An alert is muted if it satisfies all of them.'
+  const count = plural(data.total, 'firing alert')
+  const effect = later ? `Mutes nothing until ${showTime(later)}. Matches ${count} now.` : `Mutes ${count} now.`
+  if (!data.owner) return effect
+  return `${effect} It belongs to ${data.owner}, and covers only the alerts that ${user.scope ? 'you' : 'this user'} can see.`
+}
+
+function Matches({ preview: { total, alerts } }: { preview: Preview }) {
   return (
-    <Loaded asked={asked}>
-      {(alerts) => (
-        <>
-          <p role="status">
-            {alerts.length ? plural(alerts.length, 'firing alert') : 'No firing alert matches.'}
-            {alerts.length > maxPreviewed && `, of which ${maxPreviewed} are shown`}
-          </p>
-          {alerts.slice(0, maxPreviewed).map(({ id, labels: { alertname, ...labels } }) => (
-            <div key={id} class="silences-match">
-              <b>{alertname}</b> <Chips labels={Object.entries(labels)} />
-            </div>
-          ))}
-        </>
-      )}
-    </Loaded>
+    <>
+      <p role="status">
+        {total ? plural(total, 'firing alert') : 'No firing alert matches.'}
+        {total > alerts.length && `, of which ${alerts.length} are shown`}
+      </p>
+      {alerts.map(({ id, labels: { alertname, ...labels } }) => (
+        <div key={id} class="silences-match">
+          <b>{alertname}</b> <Chips labels={Object.entries(labels)} />
+        </div>
+      ))}
+    </>
   )
 }

@@ -1,21 +1,9 @@
 import { expect, test } from 'vitest'
-import { equalities, fromAlertmanagerLink, readMatchers, showMatchers } from './matchers'
+import { equalities, fromAlertmanagerLink, showMatchers } from './matchers'
 
-test('matchers are read as they are typed', () => {
-  const shown = (text: string) => {
-    const read = readMatchers(text)
-    return typeof read === 'string' ? read : showMatchers(read)
-  }
-  expect(shown('{job="a b", x!=""}')).toBe('job="a b", x!=""')
-  expect(shown(' job = api  host.name=~web-.* ,')).toBe('job="api", host.name=~"web-.*"')
-  expect(shown(String.raw`a!~"1\.2"`)).toBe(String.raw`a!~"1\\.2"`)
-  expect(shown('')).toBe('')
-  for (const bad of ['job', 'job=', 'a="b', '=b', 'a="b"c']) expect(shown(bad)).toContain('is not a matcher')
-})
-
-test('any labels survive being shown and read', () => {
-  const all = equalities({ 'a b=': 'x"\\n\n\t\u0001}', 名称: '{,}' })
-  expect(readMatchers(showMatchers(all))).toEqual(all)
+test('matchers are written with the escapes that the node reads', () => {
+  const all = equalities({ 'a b=': 'x"\\n\n\t}', 名称: '{,}', path: 'C:\\temp\r' })
+  expect(showMatchers(all)).toBe(String.raw`"a b="="x\"\\n\n\u0009}", "名称"="{,}", path="C:\\temp\u000d"`)
 })
 
 test('links to Alertmanager’s UI lead to our pages', () => {

@@ -8,34 +8,24 @@ export interface Matcher {
   isEqual: boolean
 }
 
+/** quote uses only the escapes that the node reads, which alone parses matchers. A text field would lose control characters. */
+function quote(text: string): string {
+  const escaped = text
+    .replace(/["\\]/g, '\\$&')
+    .replaceAll('\n', '\\n')
+    .replace(/\p{Cc}/gu, (control) => `\\u${control.charCodeAt(0).toString(16).padStart(4, '0')}`)
+  return `"${escaped}"`
+}
+
 export function showMatcher({ name, value, isRegex, isEqual }: Matcher): string {
   const operator = isRegex ? (isEqual ? '=~' : '!~') : isEqual ? '=' : '!='
-  return (/^[a-zA-Z_][\w.:]*$/.test(name) ? name : JSON.stringify(name)) + operator + JSON.stringify(value)
+  return (/^[a-zA-Z_][\w.:]*$/.test(name) ? name : quote(name)) + operator + quote(value)
 }
 
 export const showMatchers = (all: Matcher[]): string => all.map(showMatcher).join(', ')
 
 export const equalities = (labels: Labels): Matcher[] =>
   Object.entries(labels).map(([name, value]) => ({ name, value, isRegex: false, isEqual: true }))
-
-/** unquote keeps a backslash that is no escape in JSON, since people type regular expressions such as "a\.b". */
-function unquote(text: string): string {
-  if (!text.startsWith('"')) return text
-  return text.slice(1, -1).replace(/\\(?:["\\nrtbf]|u[0-9a-f]{4})/g, (sequence) => JSON.parse(`"${sequence}"`))
-}
-
-/** readMatchers reads matchers that are separated by commas or spaces. Braces and quotes are optional. It returns a text if it can't. */
-export function readMatchers(text: string): Matcher[] | string {
-  const next = /^("(?:[^"\\]|\\.)*"|[^\s"=!~,{}]+)\s*(=~|!~|!=|=)\s*("(?:[^"\\]|\\.)*"|[^\s",]+)(?:[\s,]+|$)/s
-  const all: Matcher[] = []
-  for (let rest = text.replace(/^\s*\{(.*)\}\s*$/s, '$1').trim(); rest;) {
-    const [whole, name, operator, value] = next.exec(rest) ?? []
-    if (!whole || !name || !operator || !value) return `${rest.slice(0, 40)} is not a matcher such as job="api" or instance=~"web-.*".`
-    all.push({ name: unquote(name), value: unquote(value), isRegex: operator.endsWith('~'), isEqual: operator.startsWith('=') })
-    rest = rest.slice(whole.length)
-  }
-  return all
-}
 
 /** fromAlertmanagerLink returns the page and parameters for a fragment of Alertmanager's UI, to which templates link. */
 export function fromAlertmanagerLink(fragment: string): [page: string, params: Record<string, string>] | undefined {

@@ -6,13 +6,13 @@ import { hrefTo, usePlace } from '../app/place'
 import { type Column, type Row, Rows } from '../app/rows'
 import { showSpan } from '../app/time'
 import { user } from '../app/user'
-import { searchable, showLabels } from '../app/words'
+import { finder, searchable, showLabels } from '../app/words'
 import { rank } from '../rules/groups'
 import { nameWidth, severityBadge } from '../rules/marks'
 import { Card, EmptyState } from '../ui/card'
 import { Chips } from '../ui/marks'
 import { type Firing, failingOf, lastFailures, type Muting, refreshInterval, type Sent } from './api'
-import { History, mutingBadge, NotEnabled, timeLeft, useFiring } from './parts'
+import { History, type Known, mutingBadge, NotEnabled, SilencesFailure, timeLeft, useFiring } from './parts'
 import { Story } from './story'
 
 const states: State[] = [
@@ -23,13 +23,13 @@ const states: State[] = [
   { code: 'muted', title: 'muted by time', rare: true },
 ]
 
-const columnsFor = (name: string): Column[] => [
+const columnsFor = (name: string, time: string): Column[] => [
   { title: 'State', width: '104px', kind: 'state' },
   { title: 'Severity', width: '72px', kind: 'state' },
   { title: 'Alert', width: name, kind: 'name' },
   { title: 'Details', width: 'minmax(120px, 1fr)', kind: 'text' },
   { title: 'Notifies', width: 'minmax(120px, 260px)', kind: 'text' },
-  { title: 'Firing for', width: '84px', number: true },
+  { title: time, width: '84px', number: true },
 ]
 
 interface Item {
@@ -49,19 +49,25 @@ export function Notifications() {
   return id ? <Story id={id} firing={firing} /> : <Lists firing={firing} receiver={params.get('receiver')?.replace(/\\(.)/g, '$1')} />
 }
 
-function Lists({ firing, receiver }: { firing: ReturnType<typeof useFiring>; receiver?: string }) {
-  const status = useAsk<{ sending: boolean }>('api/v2/status')
+function Lists({ firing, receiver }: { firing: Known; receiver?: string }) {
+  const status = useAsk<{ sending: boolean }>('api/v2/status', {}, refreshInterval)
   const history = useAsk<Sent[]>('api/v2/history', {}, refreshInterval)
-  const sent = useMemo(() => history.data?.filter((s) => !receiver || s.receiver === receiver) ?? [], [history.data, receiver])
+  const sent = useMemo(() => history.last?.filter((s) => !receiver || s.receiver === receiver) ?? [], [history.last, receiver])
   const items = useMemo(() => {
-    const failures = lastFailures(history.data)
-    const all = (firing.alerts.data ?? [])
-      .filter((a) => !receiver || a.receivers.some((r) => r.name === receiver))
-      .map((a) => itemOf(a, firing, failures))
+    const failures = lastFailures(history.last)
+    const all = routedTo(receiver, firing.alerts.last).map((a) => itemOf(a, firing, failures))
     const place = (i: Item) => states.findIndex((s) => s.code === i.state) * 3 + rank(i.alert.labels.severity)
     return all.sort((a, b) => place(a) - place(b) || b.alert.startsAt.localeCompare(a.alert.startsAt))
-  }, [firing.alerts.data, firing.silences, history.data, receiver])
-  const columns = useMemo(() => columnsFor(nameWidth(items.map((i) => i.alert.labels.alertname ?? ''))), [items])
+  }, [firing.alerts.last, firing.silences, history.last, receiver])
+  const search = usePlace().params.get('search') ?? ''
+  const suffix = receiver ? ' for this receiver.' : '.'
+  const nothingSent = (user.scope ? 'There is no recent notification that you can see' : 'There is no recent notification') + suffix
+  const list = (found: Item[]) => {
+    if (found.length) return <AlertRows label="Firing alerts" time="Firing for" items={found} all={items} />
+    if (items.length) return <NoMatch title="No firing alerts match." param="state" />
+    const subject = user.scope ? 'None of the alerts that you can see is firing' : 'No alerts are firing'
+    return <EmptyState icon="check" title={subject + suffix} />
+  }
   return (
     <div class="stack">
       {status.data?.sending === false && (
@@ -72,54 +78,77 @@ function Lists({ firing, receiver }: { firing: ReturnType<typeof useFiring>; rec
           Showing only the receiver <b>{receiver}</b>. <a href={hrefTo('notifications')}>Show all</a>
         </p>
       )}
+      <SilencesFailure firing={firing} />
       <Loaded asked={firing.alerts}>
-        {() =>
-          items.length ? (
-            <Narrow label="Search firing alerts" items={items} states={states} param="state">
-              {(found) =>
-                found.length ? (
-                  <Rows label="Firing alerts" columns={columns} items={found} keyOf={(i) => i.alert.id} same={sameText} row={alertRow} />
-                ) : (
-                  <NoMatch title="No alerts match." param="state" />
-                )
-              }
-            </Narrow>
-          ) : (
-            <Card>
-              <EmptyState icon="check" title="No alerts are firing." />
-            </Card>
-          )
-        }
+        {() => (
+          <Narrow label="Search firing and resolved alerts" items={items} states={states} param="state">
+            {list}
+          </Narrow>
+        )}
       </Loaded>
+      {(search || receiver) && <Resolved firing={firing} search={search} receiver={receiver} />}
       <Card title="Recent notifications">
         {user.site?.secondary && (
           <p class="dim">These are the notifications of this site. The primary sends most, and lists them itself.</p>
         )}
-        <Loaded asked={history}>
-          {() => (sent.length ? <History label="Recent notifications" sent={sent} /> : <p class="dim">None has been sent yet.</p>)}
-        </Loaded>
+        <Loaded asked={history}>{() => <History label="Recent notifications" sent={sent} empty={nothingSent} />}</Loaded>
       </Card>
     </div>
   )
 }
 
-function remarkOf(alert: Firing, state: Muting, firing: ReturnType<typeof useFiring>, failures: Sent[]): string {
-  const silence = firing.silences.get(alert.status.silencedBy[0] ?? '')
-  if (silence)
+const routedTo = (receiver?: string, all: Firing[] = []) => all.filter((a) => !receiver || a.receivers.some((r) => r.name === receiver))
+
+/** Resolved lists the resolved alerts for a search or a receiver. There may be thousands, so they are not loaded without one. */
+function Resolved({ firing, search, receiver }: { firing: Known; search: string; receiver?: string }) {
+  const asked = useAsk<Firing[]>('api/v2/history/alerts', {}, refreshInterval)
+  const items = useMemo(() => routedTo(receiver, asked.last).map((a) => itemOf(a, firing, [])), [asked.last, receiver])
+  const found = useMemo(() => {
+    const find = finder(search)
+    return items.filter((i) => find(i.text))
+  }, [items, search])
+  return (
+    <Card title="Recently resolved alerts">
+      <Loaded asked={asked}>
+        {() =>
+          found.length ? (
+            <AlertRows label="Resolved alerts" time="Resolved" items={found} all={items} />
+          ) : (
+            <EmptyState icon="search" title="No recently resolved alerts match." />
+          )
+        }
+      </Loaded>
+    </Card>
+  )
+}
+
+/** AlertRows lists some of all alerts. time is the title of the last column. */
+function AlertRows({ label, time, items, all }: { label: string; time: string; items: Item[]; all: Item[] }) {
+  const columns = useMemo(() => columnsFor(nameWidth(all.map((i) => i.alert.labels.alertname ?? '')), time), [all, time])
+  return <Rows label={label} columns={columns} items={items} keyOf={(i) => i.alert.id} same={sameText} row={alertRow} />
+}
+
+function remarkOf(alert: Firing, state: Muting, firing: Known, failures: Sent[]): string {
+  const { silencedBy, inhibitedBy, mutedBy } = alert.status
+  if (silencedBy[0]) {
+    const silence = firing.silences.get(silencedBy[0])
+    if (!silence) return state
     return state + (silence.createdBy && ` by ${silence.createdBy}`) + (silence.alert ? '' : `, ends ${timeLeft(silence.endsAt)}`)
-  if (state === 'inhibited')
-    return `inhibited by ${firing.byFingerprint.get(alert.status.inhibitedBy[0] ?? '')?.labels.alertname ?? 'another alert'}`
-  if (state === 'muted') return `muted by ${alert.status.mutedBy.join(', ')}`
-  const failing = [...new Set(failingOf(alert, failures).map((s) => s.integration))]
+  }
+  if (inhibitedBy[0]) return `inhibited by ${firing.byFingerprint.get(inhibitedBy[0])?.labels.alertname ?? 'another alert'}`
+  if (mutedBy.length) return `muted by ${mutedBy.join(', ')}`
+  const failing = failingOf(alert, failures)
   return failing.length ? `${failing.join(', ')} failed` : ''
 }
 
-function itemOf(alert: Firing, firing: ReturnType<typeof useFiring>, failures: Sent[]): Item {
+function itemOf(alert: Firing, firing: Known, failures: Sent[]): Item {
   const state = firing.muting(alert)
   const remark = remarkOf(alert, state, firing, failures)
   const texts = [state, remark, showLabels(alert.labels), ...Object.values(alert.annotations), ...alert.receivers.map((r) => r.name)]
   return { alert, state, remark, text: searchable(texts, alert.labels) }
 }
+
+const since = (time: string) => showSpan(Math.max(0, Math.floor((Date.now() - Date.parse(time)) / 1000) * 1000), 1)
 
 function alertRow({ alert, state, remark }: Item): Row {
   const { alertname, severity, ...labels } = alert.labels
@@ -135,14 +164,14 @@ function alertRow({ alert, state, remark }: Item): Row {
         {alert.annotations.summary && <div class="rules-note">{alert.annotations.summary} </div>}
         <Chips labels={Object.entries(labels)} />
       </>,
-      state === 'firing' || state === 'muted' ? (
+      state === 'firing' || state === 'muted' || state === 'resolved' ? (
         <>
           {alert.receivers.map((r) => r.name).join(', ')} <div class={state === 'firing' ? 'bad' : 'dim'}>{remark}</div>
         </>
       ) : (
         <span class="dim">nobody: {remark}</span>
       ),
-      showSpan(Math.max(0, Math.floor((Date.now() - Date.parse(alert.startsAt)) / 1000) * 1000), 1),
+      state === 'resolved' ? `${since(alert.endsAt)} ago` : since(alert.startsAt),
     ],
   }
 }

@@ -1,6 +1,7 @@
-import { useMemo, useState } from 'preact/hooks'
+import { useMemo } from 'preact/hooks'
 import { useAsk } from '../app/asked'
 import { type Column, type Row, Rows } from '../app/rows'
+import { useSetting, utc } from '../app/settings'
 import { ago, showSpan, showTime } from '../app/time'
 import { ifAllowed, user } from '../app/user'
 import { Card, EmptyState } from '../ui/card'
@@ -8,38 +9,32 @@ import { Badge, Chips, type Tone } from '../ui/marks'
 import { type Firing, type Muting, mutingOf, refreshInterval, type Sent, type Silence } from './api'
 import './notifications.css'
 
-/** useFiring loads the firing alerts and their silences, if the node has the built-in Alertmanager. */
+/**
+ * useFiring loads the firing alerts and their silences, if the node has the built-in Alertmanager. The maps only describe alerts that
+ * are shown, so they keep the last answers.
+ */
 export function useFiring() {
   const alerts = useAsk<Firing[]>(user.notifies ? ifAllowed('api/v2/alerts') : undefined, {}, refreshInterval)
   const asked = useAsk<Silence[]>(user.notifies ? ifAllowed('api/v2/silences') : undefined, { expired: false }, refreshInterval)
-  const silences = useMemo(() => new Map(asked.data?.map((s) => [s.id, s])), [asked.data])
+  const silences = useMemo(() => new Map(asked.last?.map((s) => [s.id, s])), [asked.last])
   const again = () => {
     alerts.again()
     asked.again()
   }
-  const byFingerprint = useMemo(() => new Map(alerts.data?.map((a) => [a.fingerprint, a])), [alerts.data])
-  return { alerts, silences, byFingerprint, again, muting: (a: Firing) => mutingOf(a, silences) }
+  const byFingerprint = useMemo(() => new Map(alerts.last?.map((a) => [a.fingerprint, a])), [alerts.last])
+  return { alerts, silences, askedSilences: asked, byFingerprint, again, muting: (a: Firing) => mutingOf(a, silences) }
 }
 
-/** useAction runs one change at a time, and keeps its error. */
-export function useAction() {
-  const [state, set] = useState<{ pending?: boolean; error?: string }>({})
-  const run = async (action: () => Promise<unknown>) => {
-    if (state.pending) return
-    set({ pending: true })
-    try {
-      await action()
-      set({})
-    } catch (e) {
-      set({ error: (e as Error).message })
-    }
-  }
-  const notice = state.error && (
+export type Known = ReturnType<typeof useFiring>
+
+/** SilencesFailure says that the silences of the shown alerts are not current, unless the alerts are not either. */
+export function SilencesFailure({ firing: { alerts, askedSilences } }: { firing: Known }) {
+  if (alerts.error || !askedSilences.error) return null
+  return (
     <p role="alert" class="notice bad">
-      {state.error}
+      <b>The silences are not loaded,</b> so their details may be missing or outdated. {askedSilences.error.message}
     </p>
   )
-  return { run, pending: !!state.pending, notice, dismiss: () => state.error && set({}) }
 }
 
 const tones: Record<Muting, Tone | undefined> = {
@@ -48,6 +43,7 @@ const tones: Record<Muting, Tone | undefined> = {
   silenced: undefined,
   inhibited: undefined,
   muted: undefined,
+  resolved: 'good',
 }
 
 export const mutingBadge = (muting: Muting) => <Badge tone={tones[muting]}>{muting}</Badge>
@@ -100,8 +96,10 @@ function sentRow(s: Sent): Row {
   }
 }
 
-/** History lists notifications, the newest first. */
-export function History({ label, sent }: { label: string; sent: Sent[] }) {
-  const items = useMemo(() => sent.map((s, i) => ({ ...s, key: `${sent.length - i}\n` })), [sent])
+/** History lists notifications, the newest first. empty is what it says without any. */
+export function History({ label, sent, empty }: { label: string; sent: Sent[]; empty: string }) {
+  const inUTC = useSetting(utc)
+  const items = useMemo(() => sent.map((s, i) => ({ ...s, key: `${sent.length - i}\n` })), [sent, inUTC])
+  if (!sent.length) return <EmptyState icon="bell" title={empty} />
   return <Rows label={label} columns={columns} items={items} keyOf={(s) => s.key} row={sentRow} />
 }

@@ -1,4 +1,6 @@
-import { useState } from 'preact/hooks'
+import { useEffect, useState } from 'preact/hooks'
+import { ActionButton } from '../app/action'
+import { change } from '../app/api'
 import { useAsk } from '../app/asked'
 import { changeLink } from '../app/narrow'
 import { Loaded } from '../app/parts'
@@ -7,9 +9,8 @@ import { user } from '../app/user'
 import type { Labels } from '../app/words'
 import { Card } from '../ui/card'
 import { Badge, Chips } from '../ui/marks'
-import { change, mayChange, type Receiver } from './api'
-import { readMatchers, showMatcher } from './matchers'
-import { NotEnabled, useAction } from './parts'
+import { mayChange, type Receiver } from './api'
+import { NotEnabled } from './parts'
 
 interface Route {
   /** The matchers of each route on the way. It is empty for a user with a scope. */
@@ -37,13 +38,12 @@ export function Routing() {
 function Routes() {
   const linked = usePlace().params.get('labels') ?? ''
   const [typed, type] = useState(linked)
-  const labels = readMatchers(linked)
-  const asked = useAsk<Route[]>(typeof labels === 'string' ? undefined : 'api/v2/routes', {
-    filter: typeof labels === 'string' ? [] : labels.map(showMatcher),
-  })
+  useEffect(() => type(linked), [linked])
+  const asked = useAsk<Route[]>('api/v2/routes', { matchersText: linked })
   const submit = (e: Event) => {
     e.preventDefault()
-    changeLink({ labels: [typed] })
+    if (typed === linked) asked.again()
+    else changeLink({ labels: [typed] })
   }
   return (
     <Card title="Where does an alert go?">
@@ -61,15 +61,7 @@ function Routes() {
         </label>
         <button type="submit">Show the route</button>
       </form>
-      {typeof labels === 'string' ? (
-        <p role="alert" class="notice bad">
-          {labels}
-        </p>
-      ) : (
-        <Loaded asked={asked.error ? { ...asked, data: undefined } : asked}>
-          {(all) => all.map((r) => <OneRoute key={JSON.stringify(r)} route={r} />)}
-        </Loaded>
-      )}
+      <Loaded asked={asked}>{(all) => all.map((r) => <OneRoute key={JSON.stringify(r)} route={r} />)}</Loaded>
     </Card>
   )
 }
@@ -103,26 +95,41 @@ function OneRoute({ route: r }: { route: Route }) {
 
 function Receivers() {
   const asked = useAsk<Receiver[]>('api/v2/receivers')
+  const isOff = useAsk<{ sending: boolean }>('api/v2/status').data?.sending === false
+  const unavailable = isOff ? 'This node sends nothing, because barograph.notifications.enabled is false.' : undefined
   return (
-    <Card title={user.scope ? 'Receivers of your alerts' : 'Receivers'}>
+    <Card title={user.scope ? 'Receivers of your firing alerts' : 'Receivers'}>
       {mayChange('receivers/test') && (
-        <p class="dim">A test sends a real message to each integration of the receiver, and then resolves it.</p>
+        <p class="dim">{unavailable ?? 'A test sends a real message to each integration of the receiver, and then resolves it.'}</p>
       )}
       <Loaded asked={asked}>
-        {(all) => (all.length ? all.map((r) => <OneReceiver key={r.name} receiver={r} />) : <p class="dim">There are none.</p>)}
+        {(all) =>
+          all.length ? (
+            all.map((r) => <OneReceiver key={r.name} receiver={r} unavailable={unavailable} />)
+          ) : (
+            <p class="dim">There are none.</p>
+          )
+        }
       </Loaded>
     </Card>
   )
 }
 
-function OneReceiver({ receiver: r }: { receiver: Receiver }) {
-  const { run, pending, notice } = useAction()
-  const [results, setResults] = useState<{ integration: string; error?: string }[]>([])
-  const test = () =>
-    run(async () => {
-      setResults([])
-      setResults(await change('receivers/test', { receiver: r.name }))
-    })
+interface TestResult {
+  integration: string
+  error?: string
+}
+
+function OneReceiver({ receiver: r, unavailable }: { receiver: Receiver; unavailable?: string }) {
+  const [results, setResults] = useState<TestResult[]>([])
+  const test = async () => {
+    setResults([])
+    const all = await change<TestResult[]>('POST', 'api/v2/receivers/test', { json: { receiver: r.name } })
+    setResults(all)
+    const failed = all.filter((one) => one.error).map((one) => one.integration)
+    if (failed.length) throw new Error(`${failed.join(', ')} failed.`)
+    return `Sent a test to ${r.name}.`
+  }
   return (
     <div class="routing-receiver">
       <div class="row">
@@ -130,20 +137,16 @@ function OneReceiver({ receiver: r }: { receiver: Receiver }) {
           <b>{r.name}</b> <span class="dim">{r.integrationNames.join(', ') || 'notifies nobody'}</span>
         </span>
         {mayChange('receivers/test') && r.integrationNames.length > 0 && (
-          <button type="button" aria-disabled={pending} title={`Send a test alert to ${r.name}, followed by its end`} onClick={test}>
-            {pending ? 'Sending…' : 'Send a test'}
-          </button>
+          <ActionButton name={`Send a test to ${r.name}`} task={test} unavailable={unavailable} busy="Sending…">
+            Send a test
+          </ActionButton>
         )}
       </div>
-      <div role="status">
-        {results.map(({ integration, error }) => (
-          <p key={integration}>
-            <Badge tone={error ? 'bad' : 'good'}>{error ? 'test failed' : 'test sent'}</Badge> {integration}{' '}
-            <span class="bad">{error}</span>
-          </p>
-        ))}
-      </div>
-      {notice}
+      {results.map(({ integration, error }) => (
+        <p key={integration}>
+          <Badge tone={error ? 'bad' : 'good'}>{error ? 'test failed' : 'test sent'}</Badge> {integration} <span class="bad">{error}</span>
+        </p>
+      ))}
     </div>
   )
 }

@@ -1,89 +1,140 @@
+import { ActionButton } from '../app/action'
+import { change } from '../app/api'
 import { useAsk } from '../app/asked'
 import { Loaded } from '../app/parts'
 import { hrefTo } from '../app/place'
+import { useSetting, utc } from '../app/settings'
 import { showTime } from '../app/time'
+import { user } from '../app/user'
 import { isLink, linkName } from '../rules/links'
 import { severityBadge } from '../rules/marks'
-import { Card } from '../ui/card'
+import { Card, EmptyState } from '../ui/card'
 import { Chips } from '../ui/marks'
-import { change, type Firing, lastFailures, mayChange, refreshInterval, type Sent, type Silence } from './api'
+import { endSilence, type Firing, lastFailures, mayChange, refreshInterval, type Sent, type Silence } from './api'
 import { equalities, showMatchers } from './matchers'
-import { History, mutingBadge, useAction, type useFiring, When } from './parts'
-
-type Known = ReturnType<typeof useFiring>
+import { History, type Known, mutingBadge, SilencesFailure, When } from './parts'
 
 /** Story shows one alert: what mutes it, who is notified, and what was sent. */
 export function Story({ id, firing }: { id: string; firing: Known }) {
   const history = useAsk<Sent[]>('api/v2/history', { alert: id }, refreshInterval)
+  const alert = firing.alerts.last?.find((a) => a.id === id)
+  const isMissing = firing.alerts.last !== undefined && !alert
+  const resolved = useAsk<Firing[]>(isMissing ? 'api/v2/history/alerts' : undefined, { alert: id }, refreshInterval)
+  const details = (found?: Firing) => (found ? <Details alert={found} firing={firing} /> : <Unknown />)
+
+  // To a user with a scope, the node returns no notifications about an unknown alert, whether or not there are any.
+  const isHidden = !!user.scope && !alert && !resolved.last?.length
   return (
     <div class="stack">
-      <Loaded asked={firing.alerts}>
-        {(all) => {
-          const alert = all.find((a) => a.id === id)
-          if (alert) return <Details alert={alert} firing={firing} />
-          return (
-            <p class="notice">
-              This alert is not firing any more. <a href={hrefTo('notifications')}>Show all firing alerts</a>
-            </p>
-          )
-        }}
-      </Loaded>
-      <Card title="Notifications about this alert">
-        {lastFailures(history.data).length > 0 && (
-          <p class="dim">Failed notifications are retried until they are sent or no longer needed.</p>
-        )}
-        <Loaded asked={history}>
-          {(sent) =>
-            sent.length ? <History label="Notifications about this alert" sent={sent} /> : <p class="dim">None has been sent.</p>
-          }
-        </Loaded>
-      </Card>
+      <SilencesFailure firing={firing} />
+      <Loaded asked={firing.alerts}>{() => (alert ? details(alert) : <Loaded asked={resolved}>{(all) => details(all[0])}</Loaded>)}</Loaded>
+      {!isHidden && (
+        <Card title="Notifications about this alert">
+          {lastFailures(history.data).length > 0 && (
+            <p class="dim">Failed notifications are retried until they are sent or no longer needed.</p>
+          )}
+          <Loaded asked={history}>{(sent) => <History label="Notifications about this alert" sent={sent} empty="No recent notification is about this alert." />}</Loaded>
+        </Card>
+      )}
     </div>
   )
 }
 
+/** Unknown stands in for an alert that the node does not return. A user with a scope must not learn whether it exists. */
+function Unknown() {
+  return (
+    <Card>
+      <EmptyState icon="search" title={user.scope ? 'This alert is not among those that you can see.' : 'This alert is not firing.'}>
+        <p>{user.scope ? 'It is outside your scope, or has resolved and is no longer kept.' : 'Its details are no longer kept.'}</p>
+        <a href={hrefTo('notifications')}>Show all firing alerts</a>
+      </EmptyState>
+    </Card>
+  )
+}
+
+/** GraphLink leads to the query of an alert. That of a rule stays at this node, since the browser may not reach the sending one. */
+function GraphLink({ alert: { rule, generatorURL = '' } }: { alert: Firing }) {
+  if (!/^https?:\/\//i.test(generatorURL) || !URL.canParse(generatorURL)) return null
+  const url = new URL(generatorURL)
+  return rule ? (
+    <a class="button" href={hrefTo('graph', url.searchParams)}>
+      Graph
+    </a>
+  ) : (
+    <a class="button" href={url.href} target="_blank" rel="noreferrer">
+      Graph at {url.host}
+    </a>
+  )
+}
+
+function Acknowledge({ alert, firing }: { alert: Firing; firing: Known }) {
+  const silences = alert.status.silencedBy.map((id) => firing.silences.get(id))
+  const own = silences.find((s) => s?.alert && !s.foreign)
+  const name = alert.labels.alertname ?? 'the alert'
+  const acknowledge = async () => {
+    await change('POST', 'api/v2/acknowledgements', { json: { alert: alert.id } })
+    return `Acknowledged ${name}. It is muted until it resolves, and its resolution is still sent.`
+  }
+  const remove = async (id: string) => {
+    await endSilence(id)
+    return `Removed the acknowledgement of ${name}.`
+  }
+  return (
+    <ActionButton
+      name={own ? `Remove acknowledgement of ${name}` : `Acknowledge ${name}`}
+      id={alert.id}
+      task={own ? () => remove(own.id) : acknowledge}
+      onEnd={firing.again}
+      busy={own ? 'Removing…' : 'Acknowledging…'}
+    >
+      {own ? 'Remove acknowledgement' : 'Acknowledge'}
+    </ActionButton>
+  )
+}
+
 function Details({ alert, firing }: { alert: Firing; firing: Known }) {
-  const { run, pending, notice } = useAction()
+  useSetting(utc)
   const { alertname, severity, ...labels } = alert.labels
   const { summary, ...annotations } = alert.annotations
-  const { silencedBy, inhibitedBy, mutedBy } = alert.status
+  const { state, silencedBy, inhibitedBy, mutedBy } = alert.status
+  const isFiring = state !== 'resolved'
   const silences = silencedBy.flatMap((id) => firing.silences.get(id) ?? [])
-  const acknowledgement = silences.find((s) => s.alert && !s.foreign)
-  const toggle = () =>
-    run(async () => {
-      await (acknowledgement ? change(`silence/${acknowledgement.id}`) : change('acknowledgements', { alert: alert.id }))
-      firing.again()
-    })
   const matchers = showMatchers(equalities(alert.labels))
-  const actions = mayChange('silences') && (
+  const actions = (
     <>
-      <button
-        type="button"
-        aria-disabled={pending}
-        title="An acknowledgement mutes this alert until it ends. Its end is still sent."
-        onClick={toggle}
-      >
-        {acknowledgement ? 'Remove acknowledgement' : 'Acknowledge'}
-      </button>
-      <a class="button" href={hrefTo('silences', { matchers })}>
-        Silence…
-      </a>
+      <GraphLink alert={alert} />
+      {mayChange('silences') && isFiring && <Acknowledge alert={alert} firing={firing} />}
+      {mayChange('silences') && (
+        <a class="button" href={hrefTo('silences', { matchers })}>
+          Silence…
+        </a>
+      )}
     </>
   )
   return (
     <Card title={alertname ?? 'Unnamed'} actions={actions} class="story">
-      {notice}
       {summary && <p class="story-summary">{summary}</p>}
+      {user.scope && !alert.owner && (
+        <p class="dim">This alert has no owner, so only users without a scope can see its annotations and its graph.</p>
+      )}
       <dl class="story-facts">
         <dt>State</dt>
         <dd>
-          {mutingBadge(firing.muting(alert))} {severityBadge(severity, true)}
+          {mutingBadge(firing.muting(alert))} {severityBadge(severity, isFiring)}
         </dd>
-        <dt>Firing since</dt>
+        <dt>{isFiring ? 'Firing since' : 'Fired'}</dt>
         <dd>
           <When at={alert.startsAt} />, {alert.rule ? 'from a rule' : 'posted by another server'}
           {alert.owner && ` of ${alert.owner}`}
         </dd>
+        {!isFiring && (
+          <>
+            <dt>Resolved</dt>
+            <dd>
+              <When at={alert.endsAt} />
+            </dd>
+          </>
+        )}
         {silences.map((s) => (
           <Silenced key={s.id} silence={s} />
         ))}
