@@ -33,7 +33,9 @@ export function Story({ id, firing }: { id: string; firing: Known }) {
           {lastFailures(history.data).length > 0 && (
             <p class="dim">Failed notifications are retried until they are sent or no longer needed.</p>
           )}
-          <Loaded asked={history}>{(sent) => <History label="Notifications about this alert" sent={sent} empty="No recent notification is about this alert." />}</Loaded>
+          <Loaded asked={history}>
+            {(sent) => <History label="Notifications about this alert" sent={sent} empty="No recent notification is about this alert." />}
+          </Loaded>
         </Card>
       )}
     </div>
