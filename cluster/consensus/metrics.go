@@ -52,6 +52,12 @@ func observe(reg prometheus.Registerer, g *Group) {
 		}
 		return 0
 	})
+	gauge("has_leader", "1 while this node knows a Raft leader.", nil, func() float64 {
+		if _, ok := g.Leader(); ok {
+			return 1
+		}
+		return 0
+	})
 	gauge("term", "Current Raft term.", nil, g.figure((*raft.Raft).CurrentTerm))
 	gauge("last_index", "Index of the newest entry in this node's Raft log.", nil, g.figure((*raft.Raft).LastIndex))
 	gauge("applied_index", "Index of the newest Raft log entry that this node has applied.", nil, g.figure((*raft.Raft).AppliedIndex))

@@ -48,7 +48,8 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} is rejecting writes because its disk is full'
       - alert: BarographDiskFillsUp
-        expr: predict_linear(barograph_storage_free_bytes[6h], 24 * 3600) < 0
+        # Without a current sample, the trend of a node that is down would be extended for hours.
+        expr: predict_linear(barograph_storage_free_bytes[6h], 24 * 3600) < 0 and barograph_storage_free_bytes
         for: 1h
         labels: {severity: warning}
         annotations:
@@ -64,7 +65,12 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} has found corrupt data on its disk'
       - alert: BarographBackgroundFails
-        expr: increase(barograph_storage_background_failures_total[15m]) > 2
+        # In a series that has just begun, increase can extrapolate a single failure to more than 2.
+        expr: |
+          increase(barograph_storage_background_failures_total[15m]) > 2
+            and (changes(barograph_storage_background_failures_total[15m]) > 1
+              or max_over_time(barograph_storage_background_failures_total[15m])
+                - min_over_time(barograph_storage_background_failures_total[15m]) > 1)
         labels: {severity: warning}
         annotations:
           summary: 'The background task {{ $labels.what }} keeps failing on {{ $labels.instance }}'
@@ -107,7 +113,8 @@ groups:
         annotations:
           summary: '{{ $value }} shards have been under-replicated for 30 minutes'
       - alert: BarographNoLeader
-        expr: sum(barograph_consensus_leading) == 0
+        # If all other nodes know a leader, only its metrics are missing.
+        expr: sum(barograph_consensus_leading) == 0 unless min(barograph_consensus_has_leader) == 1
         for: 1m
         labels: {severity: critical}
         annotations:

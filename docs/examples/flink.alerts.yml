@@ -11,9 +11,12 @@ groups:
           summary: 'JobManager {{ $labels.instance }} is down'
       - alert: FlinkJobDown
         # A job that has ended or cannot start reports no positive uptime. A job that has been removed has no series at all.
+        # Neither has a job whose JobManager cannot be scraped, which FlinkJobManagerDown reports.
         expr: |
           flink_jobmanager_job_uptime <= 0
-            or (flink_jobmanager_job_uptime offset 10m > 0 unless on (job_name) flink_jobmanager_job_uptime)
+            or (flink_jobmanager_job_uptime offset 10m > 0
+              unless on (job_name) flink_jobmanager_job_uptime
+              unless on (job, instance) up{job="flink-jobmanager"} == 0)
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -33,7 +36,11 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} has lost TaskManagers in the last hour, and has {{ $value }} left'
       - alert: FlinkJobRestarts
-        expr: increase(flink_jobmanager_job_numRestarts[15m]) > 2
+        # In a series that has just begun, increase can extrapolate a single restart to more than 2.
+        expr: |
+          increase(flink_jobmanager_job_numRestarts[15m]) > 2
+            and (changes(flink_jobmanager_job_numRestarts[15m]) > 1
+              or max_over_time(flink_jobmanager_job_numRestarts[15m]) - min_over_time(flink_jobmanager_job_numRestarts[15m]) > 1)
         labels: {severity: warning}
         annotations:
           summary: 'Flink job {{ $labels.job_name }} has restarted {{ $value | printf "%.0f" }} times in 15 minutes'
@@ -43,8 +50,13 @@ groups:
         annotations:
           summary: 'Checkpoints of Flink job {{ $labels.job_name }} are failing'
       - alert: FlinkNoCheckpoint
+        # A series that has just begun, or has returned after a gap, has not increased either. So the count must be 0, or the same as
+        # 25 minutes ago, which is 30 minutes ago when the alert fires.
         expr: |
           increase(flink_jobmanager_job_numberOfCompletedCheckpoints[30m]) == 0
+            and (flink_jobmanager_job_numberOfCompletedCheckpoints == 0
+              or flink_jobmanager_job_numberOfCompletedCheckpoints
+                == last_over_time(flink_jobmanager_job_numberOfCompletedCheckpoints[1h] offset 25m))
             and on (job_id) flink_jobmanager_job_uptime > 30 * 60 * 1000
         for: 5m
         labels: {severity: critical}

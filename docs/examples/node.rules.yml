@@ -6,7 +6,10 @@ groups:
       - record: instance:node_cpus:count
         expr: count by (job, instance) (node_cpu_seconds_total{mode="idle"})
       - record: instance:node_cpu_busy:ratio_rate5m
-        expr: 1 - avg by (job, instance) (rate(node_cpu_seconds_total{mode="idle"}[5m]))
+        # Dividing by the time of all modes keeps the ratio right if part of the window has no samples.
+        expr: |
+          1 - sum by (job, instance) (rate(node_cpu_seconds_total{mode="idle"}[5m]))
+            / sum by (job, instance) (rate(node_cpu_seconds_total[5m]))
       - record: instance:node_load_per_cpu:ratio
         expr: sum by (job, instance) (node_load5) / instance:node_cpus:count
       - record: instance:node_memory_used:ratio

@@ -8,6 +8,7 @@ tests:
       - {series: 'node_cpu_seconds_total{job="node", instance="a", cpu="0", mode="idle"}', values: '0+1.2x60'}
       - {series: 'node_cpu_seconds_total{job="node", instance="a", cpu="0", mode="user"}', values: '0+58.8x60'}
       - {series: 'node_cpu_seconds_total{job="node", instance="a", cpu="1", mode="idle"}', values: '0+1.2x60'}
+      - {series: 'node_cpu_seconds_total{job="node", instance="a", cpu="1", mode="user"}', values: '0+58.8x60'}
       - {series: 'node_cpu_seconds_total{job="node", instance="b", cpu="0", mode="idle"}', values: '0+60x60'}
       - {series: 'node_load5{job="node", instance="a"}', values: '3x60'}
       - {series: 'node_memory_MemAvailable_bytes{job="node", instance="a"}', values: '1000x60'}

@@ -1,5 +1,12 @@
 package main
 
+// rateWithoutReplay is the rate of a counter that also counts the replay of the WAL. It leaves out the time in which a node starts,
+// when hours of old samples would look like a flood of new ones.
+func rateWithoutReplay(counter string) string {
+	const starting = `changes(process_start_time_seconds{SEL}[$__rate_interval]) > 0 or min_over_time(barograph_node_ready{SEL}[$__rate_interval]) == 0`
+	return "rate(" + counter + "{SEL}[$__rate_interval]) unless ignoring (kind) (" + starting + ")"
+}
+
 // clusterBoard shows the nodes of a cluster side by side.
 var clusterBoard = board{
 	uid: "barograph-cluster", title: "Barograph / Cluster", help: "Shard health, replication and load across a cluster.",
@@ -14,7 +21,7 @@ var clusterBoard = board{
 			{title: "Moving shards", stat: true, unit: "short", queries: one(`max(barograph_cluster_moving_shards{SEL} + barograph_cluster_waiting_shards{SEL})`, "")},
 		}},
 		{"Load", []panel{
-			{title: "Samples stored", help: "Each sample counts once for each replica.", unit: "cps", queries: one(`sum by (instance) (rate(barograph_head_samples_appended_total{SEL}[$__rate_interval]))`, "{{instance}}")},
+			{title: "Samples stored", help: "Each sample counts once for each replica.", unit: "cps", queries: one("sum by (instance) ("+rateWithoutReplay("barograph_head_samples_appended_total")+")", "{{instance}}")},
 			{title: "Query rate", unit: "ops", queries: one(`sum by (instance) (rate(barograph_querier_query_duration_seconds_count{SEL}[$__rate_interval]))`, "{{instance}}")},
 			{title: "Active series", unit: "short", queries: one(`barograph_head_series{SEL}`, "{{instance}}")},
 			{title: "CPU usage", unit: cores, queries: one(`rate(process_cpu_seconds_total{SEL,job="barograph"}[$__rate_interval])`, "{{instance}}")},
@@ -106,7 +113,7 @@ var nodeBoard = board{
 				{`barograph_storage_parts_bytes{SEL}`, "{{instance}} parts"},
 				{`barograph_wal_size_bytes{SEL}`, "{{instance}} WAL"},
 			}},
-			{title: "Series churn", help: "New series per second.", unit: "cps", queries: one(`rate(barograph_head_series_created_total{SEL}[$__rate_interval])`, "{{instance}}")},
+			{title: "Series churn", help: "New series per second.", unit: "cps", queries: one(rateWithoutReplay("barograph_head_series_created_total"), "{{instance}}")},
 			{title: "Data corruption errors", help: "Check the disk. A cluster repairs samples from other replicas.", unit: "cps", queries: one(`sum by (instance) (rate(barograph_storage_corruptions_total{SEL}[$__rate_interval]) + rate(barograph_wal_corruptions_total{SEL}[$__rate_interval]))`, "{{instance}}")},
 			{title: "CPU usage", unit: cores, queries: one(`rate(process_cpu_seconds_total{SEL,job="barograph"}[$__rate_interval])`, "{{instance}}")},
 			{title: "Memory usage", unit: "bytes", queries: []query{

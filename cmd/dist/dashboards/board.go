@@ -1,6 +1,7 @@
 package main
 
 import (
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -61,6 +62,15 @@ func one(expr, legend string) []query { return []query{{expr, legend}} }
 // expression fills in what SEL and JOB stand for.
 func (b board) expression(e string) string {
 	return strings.NewReplacer("SEL", `cluster=~"$cluster",`+b.instance+`=~"$instance"`, "JOB", `cluster=~"$cluster",job_name=~"$job_name"`).Replace(e)
+}
+
+// selectorEnd matches the matchers of a selector, and its range if it has one.
+var selectorEnd = regexp.MustCompile(`\{[^}]*\}(\[[^\]]*\])?`)
+
+// whileCurrent empties an expression that has no value at the end of the range. A stat with a sparkline shows the last value of the
+// range, and would otherwise go on showing that of a target that is down.
+func whileCurrent(expr string) string {
+	return expr + " and on () " + selectorEnd.ReplaceAllString(expr, "$0 @ end()")
 }
 
 var source = common.DataSourceRef{Type: cog.ToPtr("prometheus"), Uid: cog.ToPtr("$datasource")}
@@ -127,6 +137,9 @@ func (b board) panel(id uint32, p panel, count int) cog.Builder[dashboard.Panel]
 	for i, q := range p.queries {
 		if p.nonzero {
 			q.expr += " > 0"
+		}
+		if p.trend {
+			q.expr = whileCurrent(q.expr)
 		}
 		t := prometheus.NewDataqueryBuilder().RefId(string(rune('A' + i))).Datasource(source).
 			Expr(b.expression(q.expr)).LegendFormat(q.legend)

@@ -1,5 +1,13 @@
 package main
 
+import "fmt"
+
+// inLastHour counts the events of a job's counter. Since increase extrapolates, it is only used where the counter has been reset.
+func inLastHour(counter string) []query {
+	const expr = `sum((max_over_time(%[1]s) - min_over_time(%[1]s) and resets(%[1]s) == 0) or round(increase(%[1]s)))`
+	return one(fmt.Sprintf(expr, counter+"{JOB}[1h]"), "")
+}
+
 // flinkBoard shows Flink's jobs and TaskManagers, with the names that its reporters for Prometheus and for a Pushgateway
 // give to metrics. Instances are the hosts of TaskManagers.
 var flinkBoard = board{
@@ -12,8 +20,8 @@ var flinkBoard = board{
 			{title: "TaskManagers", stat: true, unit: "short", queries: one(`sum(flink_jobmanager_numRegisteredTaskManagers{cluster=~"$cluster"})`, "")},
 			{title: "Free task slots", stat: true, unit: "short", queries: one(`sum(flink_jobmanager_taskSlotsAvailable{cluster=~"$cluster"})`, "")},
 			{title: "Job uptime", help: "Shows the job that started most recently.", stat: true, unit: "ms", queries: one(`min(flink_jobmanager_job_uptime{JOB})`, "")},
-			{title: "Restarts (1h)", stat: true, unit: "short", bad: 1, queries: one(`sum(max_over_time(flink_jobmanager_job_numRestarts{JOB}[1h]) - min_over_time(flink_jobmanager_job_numRestarts{JOB}[1h]))`, "")},
-			{title: "Failed checkpoints (1h)", stat: true, unit: "short", bad: 1, queries: one(`sum(max_over_time(flink_jobmanager_job_numberOfFailedCheckpoints{JOB}[1h]) - min_over_time(flink_jobmanager_job_numberOfFailedCheckpoints{JOB}[1h]))`, "")},
+			{title: "Restarts (1h)", stat: true, unit: "short", bad: 1, queries: inLastHour("flink_jobmanager_job_numRestarts")},
+			{title: "Failed checkpoints (1h)", stat: true, unit: "short", bad: 1, queries: inLastHour("flink_jobmanager_job_numberOfFailedCheckpoints")},
 		}},
 		{"Jobs", []panel{
 			{title: "Uptime", help: "Resets when the job restarts.", unit: "ms", queries: one(`flink_jobmanager_job_uptime{JOB}`, "{{job_name}}")},

@@ -1,12 +1,16 @@
 package main
 
+// cpuUsage is the share of each machine's CPU time that is not idle. It does not divide by the length of the window, part of which has
+// no samples when a target goes down, restarts or is new.
+const cpuUsage = `1 - sum by (instance) (rate(node_cpu_seconds_total{SEL,mode="idle"}[$__rate_interval])) / sum by (instance) (rate(node_cpu_seconds_total{SEL}[$__rate_interval]))`
+
 // machineBoard shows machines by their node_exporter.
 var machineBoard = board{
 	uid: "machines", title: "Machines", help: "CPU, memory, disk and network metrics from node_exporter.",
 	metric: "node_uname_info", instance: "instance",
 	rows: []row{
 		{"Status", []panel{
-			{title: "CPU usage", help: "Shows the busiest machine.", stat: true, trend: true, unit: "percentunit", warn: 0.8, bad: 0.9, queries: one(`max(1 - avg by (instance) (rate(node_cpu_seconds_total{SEL,mode="idle"}[$__rate_interval])))`, "")},
+			{title: "CPU usage", help: "Shows the busiest machine.", stat: true, trend: true, unit: "percentunit", warn: 0.8, bad: 0.9, queries: one("max("+cpuUsage+")", "")},
 			{title: "Load per CPU", stat: true, trend: true, unit: "short", bad: 2, queries: one(`max(sum by (instance) (node_load5{SEL}) / count by (instance) (node_cpu_seconds_total{SEL,mode="idle"}))`, "")},
 			{title: "Memory usage", help: "Shows the machine with the highest usage.", stat: true, gauge: true, unit: "percentunit", warn: 0.8, bad: 0.9, queries: one(`max(1 - node_memory_MemAvailable_bytes{SEL} / node_memory_MemTotal_bytes{SEL})`, "")},
 			{title: "Fullest file system", stat: true, gauge: true, unit: "percentunit", warn: 0.8, bad: 0.9, queries: one(`max(1 - node_filesystem_avail_bytes{SEL,fstype!~"tmpfs|ramfs|overlay|squashfs|iso9660"} / node_filesystem_size_bytes{SEL,fstype!~"tmpfs|ramfs|overlay|squashfs|iso9660"})`, "")},
@@ -14,7 +18,7 @@ var machineBoard = board{
 			{title: "Machines", stat: true, unit: "short", queries: one(`count(node_uname_info{SEL})`, "")},
 		}},
 		{"CPU and memory", []panel{
-			{title: "CPU usage", unit: "percentunit", max: 1, queries: one(`1 - avg by (instance) (rate(node_cpu_seconds_total{SEL,mode="idle"}[$__rate_interval]))`, "{{instance}}")},
+			{title: "CPU usage", unit: "percentunit", max: 1, queries: one(cpuUsage, "{{instance}}")},
 			{title: "CPU by mode", help: "Summed over the selected machines.", unit: cores, stacked: true, queries: one(`sum by (mode) (rate(node_cpu_seconds_total{SEL,mode!="idle"}[$__rate_interval]))`, "{{mode}}")},
 			{title: "Load average (5m)", unit: "short", queries: one(`node_load5{SEL}`, "{{instance}}")},
 			{title: "Memory usage", unit: "bytes", queries: one(`node_memory_MemTotal_bytes{SEL} - node_memory_MemAvailable_bytes{SEL}`, "{{instance}}")},
