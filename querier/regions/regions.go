@@ -116,12 +116,9 @@ func (r *Regions) Run(ctx context.Context) error {
 }
 
 // Ask returns a question to regions: all, or names separated by commas. With incomplete, regions that don't respond are
-// left out, with a warning. It returns nil if no other regions are configured.
+// left out, with a warning. It returns nil if no other regions are configured, and the names mean this one.
 func (r *Regions) Ask(names string, incomplete bool) (*Request, error) {
 	k := r.known.Load()
-	if len(k.others) == 0 {
-		return nil, nil
-	}
 	q := &Request{label: k.label, incomplete: incomplete}
 	every := r.members(q, k)
 	chosen := every
@@ -137,6 +134,9 @@ func (r *Regions) Ask(names string, incomplete bool) (*Request, error) {
 				chosen = append(chosen, every[i])
 			}
 		}
+	}
+	if len(k.others) == 0 {
+		return nil, nil
 	}
 	r.prepare(q, r.opts.Engine, chosen)
 	return q, nil
