@@ -28,6 +28,7 @@ type pool struct {
 	settled bool  // targets that were not found have been removed
 	loops   []*loop
 	dropped []*job.Target
+	invalid []*job.InvalidError
 
 	droppedCount int
 	complaint    string // last logged error about targets
@@ -120,9 +121,16 @@ func (s *Scraper) sync(p *pool) (changed, complete bool) {
 	p.client.keep(active)
 	s.follow(p, plans, from, settled, f.paused)
 
+	var invalid []*job.InvalidError
+	for _, err := range errs {
+		if e, ok := errors.AsType[*job.InvalidError](err); ok {
+			invalid = append(invalid, e)
+		}
+	}
+
 	s.mu.Lock()
 	p.found, p.settled, p.current = f, settled, p.err == nil
-	p.dropped, p.droppedCount = dropped, len(dropped)
+	p.dropped, p.droppedCount, p.invalid = dropped, len(dropped), invalid
 	if most := int(p.config.KeepDroppedTargets); most > 0 && len(dropped) > most {
 		p.dropped = dropped[:most:most]
 	}

@@ -97,6 +97,16 @@ func (s *Scraper) Dropped() (targets []*job.Target, counts map[string]int) {
 	return targets, counts
 }
 
+// Invalid returns the discovered targets that can't be scraped, sorted by job.
+func (s *Scraper) Invalid() (targets []*job.InvalidError) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, name := range slices.Sorted(maps.Keys(s.mu.pools)) {
+		targets = append(targets, s.mu.pools[name].invalid...)
+	}
+	return targets
+}
+
 // Pools returns the names of all jobs.
 func (s *Scraper) Pools() []string {
 	s.mu.Lock()

@@ -8,11 +8,13 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/barograph-db/barograph/cluster/peers"
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
 const (
 	targetsMethod  = "scrape.Targets"
+	inactiveMethod = "scrape.Inactive"
 	metadataMethod = "scrape.Metadata"
 	// targetsTimeout is the timeout for all nodes together.
 	targetsTimeout = 5 * time.Second
@@ -22,6 +24,8 @@ const (
 type LocalTargets struct {
 	// Known returns all targets that the node has discovered. In a cluster, those that it scrapes have its name as Node.
 	Known func(discovered bool) []Target
+	// Inactive returns the invalid targets that it has discovered and, if dropped is set, the dropped ones. They have no secrets.
+	Inactive func(dropped bool) []InactiveTarget
 	// Metadata returns the metadata of the targets that it scrapes.
 	Metadata func(MetadataQuery) []TargetMetadata
 }
@@ -36,6 +40,11 @@ type ClusterTargets struct {
 func NewClusterTargets(p peers.Peers, local LocalTargets) *ClusterTargets {
 	peers.HandleList(p, targetsMethod, func(r targetsRequest) ([]Target, error) {
 		return slices.DeleteFunc(local.Known(!r.Undiscovered), func(t Target) bool { return t.Node == "" }), nil
+	})
+	peers.HandleList(p, inactiveMethod, func(r inactiveRequest) ([]InactiveTarget, error) {
+		own := local.Inactive(r.Dropped)
+		digests := digestPools(own)
+		return slices.DeleteFunc(own, func(t InactiveTarget) bool { return digests[t.ScrapePool] == r.Known[t.ScrapePool] }), nil
 	})
 	peers.HandleList(p, metadataMethod, func(r metadataRequest) ([]TargetMetadata, error) {
 		q, err := r.query()
@@ -53,6 +62,58 @@ func (c *ClusterTargets) Active(ctx context.Context, discovered bool) ([]Target,
 		return c.local.Known(discovered), err
 	}
 	return joinTargets(c.local.Known(discovered), remote), err
+}
+
+// Inactive is Targets.Inactive. Other nodes may discover what this one does not, as with barograph.scrape.nodes.
+func (c *ClusterTargets) Inactive(ctx context.Context, dropped bool) ([]InactiveTarget, error) {
+	all := c.local.Inactive(dropped)
+	if !c.peers.AllSupport(protocol.Release090) {
+		return all, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, targetsTimeout)
+	defer cancel()
+	remote, err := peers.GatherList[InactiveTarget](ctx, c.peers, inactiveMethod, inactiveRequest{Dropped: dropped, Known: digestPools(all)})
+	return joinInactive(all, remote), err
+}
+
+// inactiveRequest asks another node for its invalid targets, and maybe for the dropped ones.
+type inactiveRequest struct {
+	Dropped bool `json:"dropped,omitempty"`
+	// Known has the digests of the caller's pools. The response leaves out those with the same digest, which usually are all.
+	Known map[string]uint64 `json:"known"`
+}
+
+// digestPools returns a hash of the targets of each pool that does not depend on their order.
+func digestPools(targets []InactiveTarget) map[string]uint64 {
+	digests := map[string]uint64{}
+	for _, t := range targets {
+		digests[t.ScrapePool] += labels.StableHash(t.DiscoveredLabels) + uint64(t.DroppedInPool)
+	}
+	return digests
+}
+
+// joinInactive adds the other nodes' targets to those of this node, each only once.
+func joinInactive(own, theirs []InactiveTarget) []InactiveTarget {
+	type key struct {
+		pool   string
+		labels labels.Labels
+	}
+	places := make(map[key]int, len(own))
+	for i, t := range own {
+		places[key{t.ScrapePool, t.DiscoveredLabels}] = i
+	}
+	for _, t := range theirs {
+		k := key{t.ScrapePool, t.DiscoveredLabels}
+		i, known := places[k]
+		switch {
+		case !known:
+			places[k] = len(own)
+			own = append(own, t)
+		case own[i].Error == "":
+			own[i].DroppedInPool = max(own[i].DroppedInPool, t.DroppedInPool)
+		}
+	}
+	return own
 }
 
 // Metadata is Targets.Metadata.

@@ -1,40 +1,42 @@
 package api
 
 import (
+	"slices"
 	"testing"
-	"time"
 
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/cluster/peers/peerstest"
+	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/cluster/protocol"
 )
 
-// Each target is listed once, with the state from its latest scrape. Targets that no node has scraped are listed, too.
-func TestJoinTargets(t *testing.T) {
-	target := func(instance, node string, second int) Target {
-		t := Target{ScrapePool: "j", ScrapeURL: "http://" + instance, Labels: labels.FromStrings("instance", instance), Node: node}
-		if node != "" {
-			t.LastScrape = time.Unix(int64(second), 0)
-		}
-		return t
-	}
-	known := []Target{target("a", "n1", 10), target("b", "", 0), target("c", "", 0), target("d", "n1", 10), target("e", "n1", 10)}
-	theirs := []Target{target("b", "n2", 7), target("d", "n2", 11), target("e", "n3", 9), target("own", "n2", 5), target("b", "n3", 8)}
-	require.Equal(t, []Target{
-		target("a", "n1", 10), target("b", "n3", 8), target("c", "", 0), target("d", "n2", 11), target("e", "n1", 10), target("own", "n2", 5),
-	}, joinTargets(known, theirs))
-}
+// Every node lists each invalid or dropped target once, also if only other nodes have discovered it.
+func TestInactiveTargetsOfACluster(t *testing.T) {
+	invalid := InactiveTarget{DiscoveredLabels: labels.FromStrings("__address__", "http://a"), ScrapePool: "pods", Error: "not HOST:PORT"}
+	dropped := InactiveTarget{DiscoveredLabels: labels.FromStrings("__address__", "b:1"), ScrapePool: "pods", DroppedInPool: 7}
+	static := InactiveTarget{DiscoveredLabels: labels.FromStrings("__address__", "c:1"), ScrapePool: "static", DroppedInPool: 1}
+	everything := []InactiveTarget{invalid, dropped, static}
 
-// A metadata query arrives at another node unchanged.
-func TestMetadataRequest(t *testing.T) {
-	q := MetadataQuery{
-		Targets: []*labels.Matcher{labels.MustNewMatcher(labels.MatchRegexp, "job", "a|b")}, Metric: "up", Limit: 3, Distinct: true,
+	cluster := peerstest.New(&placement.Placement{Nodes: peerstest.Members(3)})
+	var nodes []*ClusterTargets
+	for _, discovered := range [][]InactiveTarget{{static}, everything, everything} {
+		nodes = append(nodes, NewClusterTargets(cluster.Add(), LocalTargets{Inactive: func(withDropped bool) []InactiveTarget {
+			return slices.DeleteFunc(slices.Clone(discovered), func(t InactiveTarget) bool { return t.Error == "" && !withDropped })
+		}}))
 	}
-	got, err := newMetadataRequest(q).query()
-	require.NoError(t, err)
-	require.Equal(t, q.Targets[0].String(), got.Targets[0].String())
-	require.True(t, got.Targets[0].Matches("b"))
-	got.Targets = q.Targets
-	require.Equal(t, q, got)
-	_, err = metadataRequest{Targets: []labels.Matcher{{Type: labels.MatchRegexp, Value: "("}}}.query()
-	require.Error(t, err)
+	list := func(node *ClusterTargets, withDropped bool) []InactiveTarget {
+		targets, err := node.Inactive(t.Context(), withDropped)
+		require.NoError(t, err)
+		return targets
+	}
+	for _, node := range nodes {
+		require.ElementsMatch(t, everything, list(node, true))
+		require.Equal(t, []InactiveTarget{invalid}, list(node, false))
+	}
+	require.Equal(t, map[string]int{"pods": 7, "static": 1}, new(Targets).countDropped(list(nodes[0], true)))
+
+	cluster.SetVersion(protocol.Release080)
+	require.Equal(t, []InactiveTarget{static}, list(nodes[0], true), "other nodes are asked before the upgrade is finalized")
 }

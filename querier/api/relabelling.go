@@ -48,7 +48,7 @@ func (a *API) relabelSteps(r request) (response, error) {
 }
 
 // explain sets which rule dropped each target.
-func (s *Targets) explain(dropped []DroppedTarget) {
+func (s *Targets) explain(dropped []droppedTarget) {
 	if s.Config == nil {
 		return
 	}

@@ -201,11 +201,10 @@ func scraped(opts *api.Options) {
 					[]frame.Metadata{{Metric: "node_load1", Type: "gauge", Help: "Load."}, {Metric: "up"}})
 			}), nil
 		},
-		Dropped: func() []api.DroppedTarget {
-			return []api.DroppedTarget{{DiscoveredLabels: labels.FromStrings("__address__", "gone:1"), ScrapePool: "node"}}
+		Inactive: func(context.Context, bool) ([]api.InactiveTarget, error) {
+			return []api.InactiveTarget{{DiscoveredLabels: labels.FromStrings("__address__", "gone:1"), ScrapePool: "node", DroppedInPool: 1}}, nil
 		},
-		DroppedCounts: func() map[string]int { return map[string]int{"node": 1} },
-		Pools:         func() []string { return []string{"web", "node"} },
+		Pools: func() []string { return []string{"web", "node"} },
 		Config: func(pool string) (string, []*relabel.Config, error) {
 			if pool != "node" {
 				return "", nil, errors.New("scrape pool not found")

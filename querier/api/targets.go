@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/prometheus/prometheus/model/labels"
@@ -23,10 +24,10 @@ type Targets struct {
 	Active func(_ context.Context, discovered bool) ([]Target, error)
 	// Metadata returns the metadata of the metrics that targets expose.
 	Metadata func(context.Context, MetadataQuery) ([]TargetMetadata, error)
-	Dropped  func() []DroppedTarget
-	// DroppedCounts by scrape pool.
-	DroppedCounts func() map[string]int
-	Pools         func() []string
+	// Inactive returns the invalid targets of all nodes and, if dropped is set, the dropped ones. An error names the nodes that
+	// did not respond.
+	Inactive func(_ context.Context, dropped bool) ([]InactiveTarget, error)
+	Pools    func() []string
 	// Config returns the scrape configuration of a pool as YAML and its relabelling rules, both without secrets.
 	Config func(pool string) (text string, rules []*relabel.Config, err error)
 }
@@ -92,22 +93,36 @@ func (q *MetadataQuery) Select(targets iter.Seq2[labels.Labels, []frame.Metadata
 	return found
 }
 
-// DroppedTarget is a target that relabelling dropped.
-type DroppedTarget struct {
+// InactiveTarget is a discovered target that is not scraped: it is invalid, or relabelling dropped it.
+type InactiveTarget struct {
 	DiscoveredLabels labels.Labels `json:"discoveredLabels"`
 	ScrapePool       string        `json:"scrapePool"`
-	// DroppedBy describes the rule that dropped it. The API sets it.
+	// Error says why it is invalid. It is empty for a dropped target.
+	Error string `json:"error,omitempty"`
+	// DroppedInPool is set for a dropped target. It counts those of its pool, including the ones beyond keep_dropped_targets.
+	DroppedInPool int `json:"droppedInPool,omitempty"`
+}
+
+// droppedTarget is a target that relabelling dropped.
+type droppedTarget struct {
+	DiscoveredLabels labels.Labels `json:"discoveredLabels"`
+	ScrapePool       string        `json:"scrapePool"`
+	// DroppedBy describes the rule that dropped it.
 	DroppedBy string `json:"droppedBy,omitempty"`
 }
 
+// targetList is Prometheus' response, and the invalid targets.
+type targetList struct {
+	ActiveTargets       []Target         `json:"activeTargets"`
+	DroppedTargets      []droppedTarget  `json:"droppedTargets"`
+	DroppedTargetCounts map[string]int   `json:"droppedTargetCounts"`
+	InvalidTargets      []InactiveTarget `json:"invalidTargets,omitempty"`
+}
+
 func (a *API) targets(r request) (response, error) {
-	data := struct {
-		ActiveTargets       []Target        `json:"activeTargets"`
-		DroppedTargets      []DroppedTarget `json:"droppedTargets"`
-		DroppedTargetCounts map[string]int  `json:"droppedTargetCounts"`
-	}{[]Target{}, []DroppedTarget{}, nil}
 	pool, state := r.value("scrapePool"), strings.ToLower(r.value("state"))
 	all, src := state == "" || state == "any", a.opts.Targets
+	wantsActive, wantsDropped := all || state == "active", all || state == "dropped"
 	discovered := true
 	if s := r.value("exclude_discovered_labels"); s != "" {
 		exclude, err := strconv.ParseBool(s)
@@ -116,38 +131,69 @@ func (a *API) targets(r request) (response, error) {
 		}
 		discovered = !exclude
 	}
-	var ans response
-	if (all || state == "active") && src.Active != nil {
-		active, err := src.Active(r.Context(), discovered)
-		if err != nil {
-			ans.warnings.Add(err)
-		}
-		for _, t := range active {
-			if pool == "" || t.ScrapePool == pool {
-				data.ActiveTargets = append(data.ActiveTargets, t)
-			}
-		}
+
+	// Both lists may have to wait for a node that does not respond.
+	var (
+		active                 []Target
+		inactive               []InactiveTarget
+		activeErr, inactiveErr error
+		gathering              sync.WaitGroup
+	)
+	if src.Inactive != nil {
+		gathering.Go(func() { inactive, inactiveErr = src.Inactive(r.Context(), wantsDropped) })
 	}
-	if all || state == "dropped" {
-		data.DroppedTargetCounts = map[string]int{}
-		if src.DroppedCounts != nil {
-			data.DroppedTargetCounts = src.DroppedCounts()
-		}
-		if src.Dropped != nil {
-			for _, t := range src.Dropped() {
-				if pool == "" || t.ScrapePool == pool {
-					data.DroppedTargets = append(data.DroppedTargets, t)
-				}
-			}
-			src.explain(data.DroppedTargets)
+	if wantsActive && src.Active != nil {
+		active, activeErr = src.Active(r.Context(), discovered)
+	}
+	gathering.Wait()
+
+	data := targetList{ActiveTargets: []Target{}, DroppedTargets: []droppedTarget{}}
+	if wantsDropped {
+		data.DroppedTargetCounts = src.countDropped(inactive)
+	}
+	for _, t := range active {
+		if pool == "" || t.ScrapePool == pool {
+			data.ActiveTargets = append(data.ActiveTargets, t)
 		}
 	}
 	slices.SortStableFunc(data.ActiveTargets, func(x, y Target) int {
 		return cmp.Or(strings.Compare(x.ScrapePool, y.ScrapePool), strings.Compare(x.ScrapeURL, y.ScrapeURL), labels.Compare(x.Labels, y.Labels))
 	})
-	slices.SortStableFunc(data.DroppedTargets, func(x, y DroppedTarget) int { return strings.Compare(x.ScrapePool, y.ScrapePool) })
-	ans.data = data
+	slices.SortStableFunc(inactive, func(x, y InactiveTarget) int { return strings.Compare(x.ScrapePool, y.ScrapePool) })
+	for _, t := range inactive {
+		switch {
+		case pool != "" && t.ScrapePool != pool:
+		case t.Error != "":
+			data.InvalidTargets = append(data.InvalidTargets, t)
+		case wantsDropped:
+			data.DroppedTargets = append(data.DroppedTargets, droppedTarget{DiscoveredLabels: t.DiscoveredLabels, ScrapePool: t.ScrapePool})
+		}
+	}
+	src.explain(data.DroppedTargets)
+
+	ans := response{data: data}
+	if err := cmp.Or(activeErr, inactiveErr); err != nil {
+		ans.warnings.Add(err)
+	}
 	return ans, nil
+}
+
+// countDropped returns the number of dropped targets of each pool. Nodes may have discovered different ones, so there can be more
+// than any of them has counted.
+func (s *Targets) countDropped(inactive []InactiveTarget) map[string]int {
+	counts, listed := map[string]int{}, map[string]int{}
+	if s.Pools != nil {
+		for _, pool := range s.Pools() {
+			counts[pool] = 0
+		}
+	}
+	for _, t := range inactive {
+		if t.Error == "" {
+			listed[t.ScrapePool]++
+			counts[t.ScrapePool] = max(counts[t.ScrapePool], listed[t.ScrapePool], t.DroppedInPool)
+		}
+	}
+	return counts
 }
 
 // targetMetadata is the metadata of a metric, with its target.

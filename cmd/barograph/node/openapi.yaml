@@ -890,6 +890,7 @@ paths:
                         activeTargets: {type: array, items: {$ref: '#/components/schemas/Target'}}
                         droppedTargets: {type: array, items: {$ref: '#/components/schemas/DroppedTarget'}}
                         droppedTargetCounts: {type: [object, 'null'], description: By scrape pool., additionalProperties: {type: integer}}
+                        invalidTargets: {type: array, description: 'Discovered targets that cannot be scraped, whatever the `state`. It is missing if there are none.', items: {$ref: '#/components/schemas/InvalidTarget'}}
         default: {$ref: '#/components/responses/Error'}
   /api/v1/targets/metadata:
     get:
@@ -2860,6 +2861,14 @@ components:
         discoveredLabels: {$ref: '#/components/schemas/Labels'}
         scrapePool: {type: string}
         droppedBy: {type: string, description: 'The relabeling rule that dropped the target, and the value that it found.'}
+
+    InvalidTarget:
+      type: object
+      required: [discoveredLabels, scrapePool, error]
+      properties:
+        discoveredLabels: {$ref: '#/components/schemas/Labels'}
+        scrapePool: {type: string}
+        error: {type: string, description: Why the target is invalid.}
 
     RuntimeInfo:
       type: object

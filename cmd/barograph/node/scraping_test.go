@@ -42,6 +42,10 @@ type targetsAnswer struct {
 		}
 		DroppedTargets      []struct{ ScrapePool, DroppedBy string }
 		DroppedTargetCounts map[string]int
+		InvalidTargets      []struct {
+			ScrapePool, Error string
+			DiscoveredLabels  map[string]string
+		}
 	}
 }
 
@@ -105,4 +109,31 @@ scrape_configs:
 	require.NoError(t, r.node.Reload())
 	finds("node_memory_MemFree_bytes", address)
 	finds("node_load1", `"result":[]`)
+}
+
+// An invalid target is listed without its secrets, and is a problem until it is corrected.
+func TestInvalidTargets(t *testing.T) {
+	testenv.Slow(t)
+	cfg := testConfig(t, "scrape_configs: [{job_name: web, file_sd_configs: [{files: [targets.json]}]}]\n")
+	put(t, cfg, "targets.json", `[{"targets": ["http://user:hunter2@host:9100/metrics"]}]`)
+	r := start(t, cfg)
+	problems := func() string {
+		_, text := r.do(http.MethodGet, "/api/v1/status/problems", "")
+		return text
+	}
+	eventually(t, func() bool { return strings.Contains(problems(), "targets-invalid") })
+
+	listed := r.targets().Data
+	require.Empty(t, listed.ActiveTargets)
+	require.Empty(t, listed.DroppedTargets)
+	require.Len(t, listed.InvalidTargets, 1)
+	invalid := listed.InvalidTargets[0]
+	require.Equal(t, "web", invalid.ScrapePool)
+	require.Contains(t, invalid.DiscoveredLabels["__address__"], "host:9100/metrics")
+	require.Contains(t, invalid.Error, "is not HOST:PORT")
+	require.NotContains(t, fmt.Sprint(invalid, problems()), "hunter2")
+
+	put(t, cfg, "targets.json", "[]")
+	eventually(t, func() bool { return !strings.Contains(problems(), "targets-invalid") })
+	require.Empty(t, r.targets().Data.InvalidTargets)
 }

@@ -15,30 +15,14 @@ import (
 
 // targets returns the functions for the API's targets: those of this node and, by their reports, of the others.
 func (n *Node) targets(p peers.Peers) api.Targets {
-	all := api.NewClusterTargets(p, api.LocalTargets{Known: n.knownTargets, Metadata: n.ownMetadata})
+	all := api.NewClusterTargets(p, api.LocalTargets{Known: n.knownTargets, Inactive: n.inactiveTargets, Metadata: n.ownMetadata})
 	return api.Targets{
 		Active: func(ctx context.Context, discovered bool) ([]api.Target, error) {
 			targets, err := all.Active(ctx, discovered)
 			return n.redactTargets(targets), err
 		},
 		Metadata: all.Metadata,
-		Dropped: func() []api.DroppedTarget {
-			var targets []api.DroppedTarget
-			if s := n.scraper.Load(); s != nil {
-				dropped, _ := s.Dropped()
-				for _, t := range dropped {
-					targets = append(targets, api.DroppedTarget{DiscoveredLabels: t.Config.RedactLabels(t.Discovered()), ScrapePool: t.Config.JobName})
-				}
-			}
-			return targets
-		},
-		DroppedCounts: func() map[string]int {
-			if s := n.scraper.Load(); s != nil {
-				_, counts := s.Dropped()
-				return counts
-			}
-			return map[string]int{}
-		},
+		Inactive: all.Inactive,
 		Pools: func() []string {
 			if s := n.scraper.Load(); s != nil {
 				return s.Pools()
@@ -100,6 +84,32 @@ func (n *Node) knownTargets(discovered bool) []api.Target {
 		if t.Mine && n.cfg.Cluster.Name != "" {
 			targets[i].Node = n.cfg.Name
 		}
+	}
+	return targets
+}
+
+// inactiveTargets returns the invalid targets that this node has discovered and, with withDropped, the dropped ones.
+func (n *Node) inactiveTargets(withDropped bool) (targets []api.InactiveTarget) {
+	s := n.scraper.Load()
+	if s == nil {
+		return nil
+	}
+	describe := func(t *job.Target) api.InactiveTarget {
+		return api.InactiveTarget{DiscoveredLabels: t.Config.RedactLabels(t.Discovered()), ScrapePool: t.Config.JobName}
+	}
+	for _, invalid := range s.Invalid() {
+		t := describe(invalid.Target)
+		t.Error = invalid.Summary()
+		targets = append(targets, t)
+	}
+	if !withDropped {
+		return targets
+	}
+	dropped, counts := s.Dropped()
+	for _, d := range dropped {
+		t := describe(d)
+		t.DroppedInPool = counts[t.ScrapePool]
+		targets = append(targets, t)
 	}
 	return targets
 }

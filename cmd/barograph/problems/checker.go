@@ -62,6 +62,7 @@ func (c *checker) check(now time.Time) {
 	conditions := slices.Concat(c.raftConditions(), c.accessConditions(), conditionsOf(now, c.nodeState()), c.relabelConditions(now), c.startConditions(), c.queryConditions())
 	conditions = append(conditions, c.rules.Load().conditions()...)
 	conditions = slices.Concat(conditions, c.networkConditions(), c.flagConditions(), c.collisionConditions(), c.rescueConditions(), c.memory, c.tlsConditions(), c.restartConditions())
+	conditions = append(conditions, c.invalidTargetConditions()...)
 	conditions = append(conditions, c.failingDiscoveries()...) // Last, since gossip drops what exceeds its limit.
 	own, before := c.dated(now, conditions), c.ownConditions()
 	c.conditions.Store(&own)

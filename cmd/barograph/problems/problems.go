@@ -231,6 +231,7 @@ var kinds = []kind{
 	{notificationsOff, Warning, 0, 0},
 	{limitUnusable, Warning, 0, 0},
 	{discoveryFails, Warning, 5 * time.Second, 0},
+	{targetsInvalid, Warning, 0, 0},
 	{"target-file-unreadable", Warning, 5 * time.Second, 0},
 	{queryLogFails, Warning, 0, 0},
 	{"duplicate-targets", Warning, 0, 0},
@@ -322,6 +323,7 @@ func List(k Known) []Problem {
 	l.ruleFiles()
 	l.fullRuleState()
 	l.discoveries()
+	l.invalidTargets()
 	l.regions()
 	l.standby()
 	l.backups()
@@ -332,7 +334,7 @@ func List(k Known) []Problem {
 			continue
 		}
 		for _, s := range n.Conditions {
-			clusterWide := s.ID == regionDown || s.ID == remoteWriteUnusable || s.ID == discoveryFails || concernsBackups(s.ID)
+			clusterWide := slices.Contains([]string{regionDown, remoteWriteUnusable, discoveryFails, targetsInvalid}, s.ID) || concernsBackups(s.ID)
 			if !clusterWide {
 				l.condition(n, s)
 			}

@@ -60,7 +60,7 @@ type Target struct {
 }
 
 // Targets converts discovered groups to targets. It returns the targets to scrape, in the order of the groups and without
-// duplicates, those dropped by relabelling, and errors for invalid ones.
+// duplicates, those dropped by relabelling, and an *InvalidError for each invalid one.
 func (c *Config) Targets(groups []*targetgroup.Group) (active, dropped []*Target, errs []error) {
 	seen := map[identity]bool{}
 	b := labels.NewBuilder(labels.EmptyLabels())
@@ -73,7 +73,7 @@ func (c *Config) Targets(groups []*targetgroup.Group) (active, dropped []*Target
 			keep, err := t.relabel(b)
 			switch id := t.identity(); {
 			case err != nil:
-				errs = append(errs, fmt.Errorf("target %d of group %s: %w", i+1, g.Source, err))
+				errs = append(errs, &InvalidError{Target: t, Reason: err, number: i + 1, group: g.Source})
 			case !keep:
 				dropped = append(dropped, t)
 			case !seen[id]:
@@ -83,6 +83,27 @@ func (c *Config) Targets(groups []*targetgroup.Group) (active, dropped []*Target
 		}
 	}
 	return active, dropped, errs
+}
+
+// InvalidError says why a discovered target can't be scraped.
+type InvalidError struct {
+	// Target has only its Config and its discovered labels.
+	Target *Target
+	Reason error
+
+	number int // in its group, from 1
+	group  string
+}
+
+func (e *InvalidError) Error() string {
+	return fmt.Sprintf("target %d of group %s: %s", e.number, e.group, e.Reason)
+}
+
+func (e *InvalidError) Unwrap() error { return e.Reason }
+
+// Summary returns the reason in one line, without secrets.
+func (e *InvalidError) Summary() string {
+	return e.Target.Config.Redactor().Text(strings.ReplaceAll(e.Reason.Error(), "\n", "; "))
 }
 
 // identity determines whether a target is the same after a discovery or a reload.
@@ -163,7 +184,7 @@ func (t *Target) relabel(b *labels.Builder) (keep bool, err error) {
 	t.Labels = b.Labels()
 	if err := t.Labels.Validate(func(l labels.Label) error {
 		if !model.LabelValue(l.Value).IsValid() {
-			return fmt.Errorf("the value %q of label %s is not valid UTF-8", l.Value, l.Name)
+			return fmt.Errorf("the value %q of label %s is not valid UTF-8", t.Config.secretLabels().show(l.Name, l.Value), l.Name)
 		}
 		return nil
 	}); err != nil {
