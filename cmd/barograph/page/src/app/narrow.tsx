@@ -112,12 +112,12 @@ export function Narrow<T extends Listed>({ label, items, states, param, more, ch
   )
 }
 
-/** NoMatch stands in for a list whose rows are all filtered out. param is that of Narrow. */
-export function NoMatch({ title, param }: { title: string; param: string }) {
+/** NoMatch stands in for a list whose rows are all filtered out. param is that of Narrow, and more names the parameters of other filters. */
+export function NoMatch({ title, param, more = [] }: { title: string; param: string; more?: string[] }) {
   return (
     <EmptyState icon="search" title={title}>
       <p>Search for any text, or for labels such as job=node.</p>
-      <button type="button" onClick={() => changeLink({ search: [], filter: [], [param]: [] })}>
+      <button type="button" onClick={() => changeLink(Object.fromEntries(['search', 'filter', param, ...more].map((name) => [name, []])))}>
         Clear filters
       </button>
     </EmptyState>

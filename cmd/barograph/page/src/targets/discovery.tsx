@@ -4,16 +4,16 @@ import { useMemo } from 'preact/hooks'
 import { useAsk } from '../app/asked'
 import { Narrow, NoMatch, sameText, type State } from '../app/narrow'
 import { Loaded } from '../app/parts'
-import { hrefTo } from '../app/place'
 import { Rows, type Column, type Row } from '../app/rows'
-import { finder, showLabels } from '../app/words'
+import { showLabels } from '../app/words'
 import { EmptyState } from '../ui/card'
 import { Badge, Chips } from '../ui/marks'
-import { changes, discoveredRows, type DiscoveredRow, type Step, type Targets } from './list'
-import { Pool, usePool } from './pool'
+import { changes, discoveredRows, type DiscoveredRow, type Step, type Targets, unlisted } from './list'
+import { Pool, poolParams, usePool } from './pool'
 import './targets.css'
 
 const states: State[] = [
+  { code: 'invalid', title: 'invalid', tone: 'bad', rare: true },
   { code: 'dropped', title: 'dropped', tone: 'warn' },
   { code: 'active', title: 'active', tone: 'good' },
 ]
@@ -30,21 +30,18 @@ const columnsOf = (): Column[] => [
 export function Discovery() {
   const asked = useAsk<Targets>('api/v1/targets', {}, 30e3)
   const pool = usePool()
-  const { data } = asked
-  const pools = useMemo(() => [...new Set([...(data?.activeTargets ?? []), ...(data?.droppedTargets ?? [])].map((t) => t.scrapePool))].sort(), [data])
-  const rows = useMemo(() => (data ? discoveredRows(data, pool) : []), [data, pool])
-  const hidden = Object.values(data?.droppedTargetCounts ?? {}).reduce((sum, n) => sum + n, 0) - (data?.droppedTargets.length ?? 0)
+  const rows = useMemo(() => (asked.last ? discoveredRows(asked.last, pool) : []), [asked.last, pool])
   return (
     <Loaded asked={asked}>
-      {() => (
-        <Narrow label="Search discovered targets" items={rows} states={states} param="state" more={<Pool pools={pools} />}>
+      {(targets) => (
+        <Narrow label="Search discovered targets" items={rows} states={states} param="state" more={<Pool targets={targets} />}>
           {(found) => (
             <>
-              {hidden > 0 && <p class="notice">{hidden} more dropped targets are not listed because of keep_dropped_targets.</p>}
+              <Unlisted count={unlisted(targets, pool)} />
               {found.length ? (
-                <Rows label="Discovered targets" columns={columnsOf()} items={found} keyOf={(r) => r.key} same={sameText} row={rowFor(found)} />
-              ) : rows.length ? (
-                <NoMatch title="No discovered targets match." param="state" />
+                <DiscoveredRows label="Discovered targets" rows={found} />
+              ) : rows.length || pool ? (
+                <NoMatch title="No listed targets match." param="state" more={poolParams} />
               ) : (
                 <EmptyState icon="target" title="No targets have been discovered.">
                   Targets from <code>scrape_configs</code> appear here with their labels before and after relabeling.
@@ -59,23 +56,38 @@ export function Discovery() {
   )
 }
 
+/** Unlisted says how many dropped targets cannot be listed or searched. */
+export function Unlisted({ count }: { count: number }) {
+  if (count <= 0) return null
+  return (
+    <p class="notice">
+      {count === 1 ? '1 more dropped target is' : `${count} more dropped targets are`} not listed or searched because of keep_dropped_targets.
+    </p>
+  )
+}
+
+/** DiscoveredRows is a list of discovered targets. */
+export function DiscoveredRows({ label, rows }: { label: string; rows: DiscoveredRow[] }) {
+  return <Rows label={label} columns={columnsOf()} items={rows} keyOf={(r) => r.key} same={sameText} row={rows.length > maxRowsWithChips ? withText : withChips} />
+}
+
 // Kubernetes discovers dozens of labels for each target. In a longer list than this they are one text, since that many chips are slow.
 const maxRowsWithChips = 100
 const withChips = (r: DiscoveredRow) => discoveredRow(r, (labels) => <Chips labels={labels} />)
 const withText = (r: DiscoveredRow) => discoveredRow(r, (labels) => showLabels(Object.fromEntries(labels)))
-const rowFor = (rows: DiscoveredRow[]) => (rows.length > maxRowsWithChips ? withText : withChips)
 
-function discoveredRow({ state, pool, discovered, labels, node, droppedBy }: DiscoveredRow, show: (labels: [string, string][]) => ComponentChildren): Row {
+function discoveredRow({ state, pool, discovered, labels, node, reason }: DiscoveredRow, show: (labels: [string, string][]) => ComponentChildren): Row {
+  const tone = labels ? 'good' : state === 'invalid' ? 'bad' : 'warn'
   return {
     cells: [
-      <Badge tone={labels ? 'good' : 'warn'}>{state}</Badge>,
+      <Badge tone={tone}>{state}</Badge>,
       pool,
       // The address and what discovery itself tells come first; the rest follows from the configuration.
       show(Object.entries(discovered).filter(([name]) => !/^(job|__(scheme|metrics_path|scrape_.*|always_scrape.*|convert_.*)__)$/.test(name))),
       labels ? show(Object.entries(labels)) : '',
       ...inCluster(node ?? ''),
     ],
-    below: droppedBy && <span class="warn targets-detail">{droppedBy}</span>,
+    below: reason && <span class={`${tone} targets-detail`}>{reason}</span>,
   }
 }
 
@@ -110,27 +122,3 @@ function Relabelling({ of }: { of: DiscoveredRow }) {
   )
 }
 
-/** Missing says why a search finds no target: relabelling dropped it, or nothing like it was discovered. */
-export function Missing({ search, pool }: { search: string; pool: string }) {
-  const asked = useAsk<Targets>('api/v1/targets', { state: 'dropped' })
-  const rows = useMemo(() => {
-    const find = finder(search)
-    return asked.data ? discoveredRows(asked.data, pool).filter((r) => find(r.text)) : []
-  }, [asked.data, search, pool])
-  return (
-    <Loaded asked={asked}>
-      {() =>
-        rows.length ? (
-          <>
-            <p class="notice">
-              No active targets match, but relabeling dropped these <a href={hrefTo('service-discovery', { search, ...(pool && { pool }) })}>discovered targets</a>:
-            </p>
-            <Rows label="Dropped targets" columns={columnsOf()} items={rows} keyOf={(r) => r.key} same={sameText} row={rowFor(rows)} />
-          </>
-        ) : (
-          <NoMatch title="No active or dropped targets match." param="health" />
-        )
-      }
-    </Loaded>
-  )
-}

@@ -11,12 +11,13 @@ import { took } from '../rules/rules'
 import { Snippet } from '../status/snippet'
 import { EmptyState } from '../ui/card'
 import { Badge, Chips } from '../ui/marks'
-import { Missing } from './discovery'
+import { Dropped } from './dropped'
 import { targetRows, type TargetRow, type Targets as Answer } from './list'
-import { Pool, usePool } from './pool'
+import { Pool, poolParams, usePool } from './pool'
 import './targets.css'
 
 const states: State[] = [
+  { code: 'invalid', title: 'invalid', tone: 'bad', rare: true },
   { code: 'down', title: 'down', tone: 'bad' },
   { code: 'unknown', title: 'not scraped yet', rare: true },
   { code: 'up', title: 'up', tone: 'good' },
@@ -35,7 +36,7 @@ const columnsOf = (): Column[] => [
 
 const discoveryProblems = ['discovery-fails', 'discovery-not-built', 'target-file-unreadable']
 
-/** Targets lists what is scraped, and what relabelling dropped where a search finds nothing else. */
+/** Targets lists the targets that are scraped or invalid. A search also finds those that relabelling dropped. */
 export function Targets() {
   // A job whose discovery fails may have no target that could show the error.
   const failures = useTold().problems?.filter((p) => discoveryProblems.includes(p.id)) ?? []
@@ -54,24 +55,27 @@ export function Targets() {
 function TargetList({ discoveryFails }: { discoveryFails: boolean }) {
   const asked = useAsk<Answer>('api/v1/targets', { state: 'active', exclude_discovered_labels: true }, 15e3)
   const pool = usePool()
-  const targets = asked.data?.activeTargets
-  const pools = useMemo(() => [...new Set(targets?.map((t) => t.scrapePool))], [targets])
-  const rows = useMemo(() => targetRows(targets ?? [], pool), [targets, pool])
+  const { last } = asked
+  const rows = useMemo(() => (last ? targetRows(last.activeTargets, pool, last.invalidTargets) : []), [last, pool])
   return (
     <Loaded asked={asked}>
-      {() => (
-        <Narrow label="Search targets" items={rows} states={states} param="health" more={<Pool pools={pools} />}>
-          {(found, search) =>
-            found.length ? (
-              <Rows label="Targets" columns={columnsOf()} items={found} keyOf={(r) => r.key} same={sameText} row={targetRow} />
-            ) : rows.map((r) => r.text).some(finder(search)) ? (
-              <NoMatch title="No targets match in this state." param="health" />
-            ) : !search && !pool ? (
-              <NoTargets discoveryFails={discoveryFails} />
-            ) : (
-              <Missing search={search} pool={pool} />
+      {(targets) => (
+        <Narrow label="Search targets" items={rows} states={states} param="health" more={<Pool targets={targets} />}>
+          {(found, search) => {
+            const narrowed = !!(search || pool)
+            const matchInAnyState = found.length > 0 || rows.map((r) => r.text).some(finder(search))
+            return (
+              <>
+                {found.length > 0 && <Rows label="Targets" columns={columnsOf()} items={found} keyOf={(r) => r.key} same={sameText} row={targetRow} />}
+                {found.length === 0 && matchInAnyState && <NoMatch title="No targets match in this state." param="health" more={poolParams} />}
+                {(narrowed || !matchInAnyState) && (
+                  <Dropped search={search} pool={pool} othersMatch={matchInAnyState}>
+                    {narrowed ? <NoMatch title="No listed targets match, active or dropped." param="health" more={poolParams} /> : <NoTargets discoveryFails={discoveryFails} />}
+                  </Dropped>
+                )}
+              </>
             )
-          }
+          }}
         </Narrow>
       )}
     </Loaded>
@@ -84,10 +88,8 @@ export const scrapeExample = `scrape_configs:
     static_configs:
       - targets: [localhost:9100]`
 
-/** NoTargets explains how to add a target, unless relabelling has dropped all of them or discovery fails. */
+/** NoTargets explains how to add a target, unless discovery fails. */
 function NoTargets({ discoveryFails }: { discoveryFails: boolean }) {
-  const dropped = useAsk<Answer>('api/v1/targets', { state: 'dropped' })
-  if (dropped.data?.droppedTargets.length) return <Missing search="" pool="" />
   if (discoveryFails) return <EmptyState icon="target" title="No targets have been discovered." />
   return (
     <EmptyState icon="target" title="No targets are being scraped.">
@@ -97,14 +99,14 @@ function NoTargets({ discoveryFails }: { discoveryFails: boolean }) {
   )
 }
 
-const tones = { down: 'bad', unknown: undefined, up: 'good' } as const
+const tones = { invalid: 'bad', down: 'bad', unknown: undefined, up: 'good' } as const
 
 function targetRow({ target: t, labels }: TargetRow): Row {
   const scraped = Date.parse(t.lastScrape)
   const instance = t.labels.instance ?? t.scrapeUrl
   const url = t.globalUrl || t.scrapeUrl
   return {
-    kind: t.health === 'down' ? 'whole' : undefined,
+    kind: tones[t.health] === 'bad' ? 'whole' : undefined,
     cells: [
       <Badge tone={tones[t.health]}>{t.health}</Badge>,
       t.scrapePool,
