@@ -14,6 +14,8 @@ export interface LineStyle {
   /** Positive and negative lines form separate stacks, and so do the lines of each axis. */
   stack?: 'none' | 'normal' | 'percent'
   shape?: 'line' | 'bars' | 'points'
+  /** Draws points in place of a line whose width is 0. Its area stays. */
+  points?: boolean
   /** The opacity of the area, from 0 to 1. By default, stacks and single lines are filled. */
   fill?: number
   /** In pixels. */

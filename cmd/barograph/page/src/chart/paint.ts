@@ -107,8 +107,8 @@ function within(ctx: Canvas, p: Place, margin: number, draw: () => void) {
 }
 
 /** paintTrace draws the line or the points of a trace. Bars are areas. */
-export function paintTrace(ctx: Canvas, { line, shape, width, dash }: Trace, p: Place, colour: string) {
-  if (shape === 'points') {
+export function paintTrace(ctx: Canvas, { line, shape, points, width, dash }: Trace, p: Place, colour: string) {
+  if (shape === 'points' || (points && width === 0)) {
     const steps = line.flatMap((v, i) => (drawable(v) ? i : []))
     paintPoints(ctx, line, steps, p, colour, Math.max(2, width + 1))
   } else if (shape !== 'bars' && width > 0) {

@@ -20,6 +20,7 @@ export interface Trace {
   unit?: string
   decimals?: number
   shape?: 'line' | 'bars' | 'points'
+  points?: boolean
   width: number
   /** The opacity of the area, from 0 to 1. */
   fill: number

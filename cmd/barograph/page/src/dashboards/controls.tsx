@@ -7,7 +7,7 @@ import type { Summary } from './list'
 import type { Link } from './model'
 import { changed, type Resolved, variableParams } from './state'
 import { writeInterval } from './times'
-import { all, type Choice } from './variables'
+import { all, type Choice, searchOptions } from './variables'
 
 const intervals = [5e3, 10e3, 30e3, 60e3, 300e3, 900e3, 3600e3]
 
@@ -78,18 +78,19 @@ function TextBox({ choice: { variable, values }, onChange }: PickerProps) {
 
 const maxShown = 200
 
-function Options({ choice: { variable, options, values }, onChange, close }: PickerProps & { close(): void }) {
+function Options({ choice: { variable, options, values, failed }, onChange, close }: PickerProps & { close(): void }) {
   const [search, setSearch] = useState('')
   // Checkboxes respond at once, while the variables that depend on this one are still being queried.
   const [selected, setSelected] = useState(values)
   const [unlisted] = useState(() => values.filter((v) => v !== all && !options.some((o) => o.value === v)))
   const field = useRef<HTMLInputElement>(null)
   useEffect(() => field.current?.focus(), [])
-  const found = [
+  const offered = [
     ...(variable.includeAll ? [{ text: 'All', value: all }] : []),
     ...unlisted.map((v) => ({ text: v, value: v })),
     ...options,
-  ].filter((o) => o.text.toLowerCase().includes(search.trim().toLowerCase()))
+  ]
+  const found = searchOptions(offered, search.trim())
   const only = (value: string) => {
     close()
     onChange([value])
@@ -131,7 +132,10 @@ function Options({ choice: { variable, options, values }, onChange, close }: Pic
           ),
         )}
       </div>
-      {found.length === 0 && <span class="dim">{search ? 'No values match. Press Enter to use this text.' : 'No values were found.'}</span>}
+      {failed && <span class="dim">The values could not be loaded. Type one and press Enter.</span>}
+      {found.length === 0 && !failed && (
+        <span class="dim">{search ? 'No values match. Press Enter to use this text.' : 'No values were found.'}</span>
+      )}
       {found.length > maxShown && <span class="dim">Search to see the other {found.length - maxShown} values.</span>}
     </>
   )

@@ -90,6 +90,7 @@ function seriesOverride(o: Json, p: Json, right: Json): Json {
     'custom.lineWidth': o.lines === false && !o.points ? 0 : o.linewidth,
     'custom.lineStyle': o.dashes ? { fill: 'dash' } : undefined,
     'custom.drawStyle': drawStyle(o),
+    'custom.showPoints': o.points === undefined ? undefined : o.points ? 'always' : 'never',
     'custom.hideFrom.legend': o.legend === false || undefined,
     'custom.hideFrom.viz': o.hiddenSeries,
     ...(o.yaxis === 2 && rightAxis),
@@ -124,6 +125,7 @@ function graph(p: Json): Json {
     custom: {
       drawStyle: drawStyle(p),
       lineWidth: p.linewidth,
+      showPoints: p.points ? 'always' : undefined,
       lineStyle: p.dashes && { fill: 'dash' },
       fillOpacity: (number(p.fill) ?? 1) * 10,
       stacking: stacking(p.stack, p.percentage),

@@ -81,6 +81,7 @@ export function linesOf(series: Series[], plan: Plan): ChartLine[] {
       negative: isNegative(s),
       stack: (isDrawn(s) && stackOf(s)) || 'none',
       shape: custom.drawStyle === 'bars' || custom.drawStyle === 'points' ? custom.drawStyle : 'line',
+      points: custom.showPoints === 'always' || undefined,
       // The light areas of many lines would only blur each other.
       fill: fill === undefined || (drawn.length > 5 && !stackOf(s) && width !== 0 && fill <= 20) ? undefined : Math.min(fill / 100, 1),
       width: width === 1 ? undefined : width && Math.min(width, 10),

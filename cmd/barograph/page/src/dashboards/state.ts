@@ -1,6 +1,6 @@
 // Keeps a dashboard's variables and time range in step with the URL and the clock.
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks'
-import { ask } from '../app/api'
+import { type Answer, ask } from '../app/api'
 import { go } from '../app/place'
 import { useSetting, utc } from '../app/settings'
 import { constant, type Scope, verbatim } from './interpolate'
@@ -38,6 +38,19 @@ export interface Resolved {
   context: Context
   choices: Choice[]
   scope: Scope
+  /** The warnings of the variables' requests. */
+  warnings: string[]
+  /** The parameters of the URL that it was resolved for. */
+  link: string
+  /** Identifies the time range, the region and the values of the variables. Unlike the context, it outlasts a refresh. */
+  subject: string
+}
+
+/** Progress says how far Resolved lags behind the URL and the clock, while the variables are being queried. */
+export interface Progress {
+  /** That of Resolved, if it is what the URL asks for. Without it, no result is current. */
+  subject?: string
+  refreshing: boolean
 }
 
 export function useDashboard(dashboard: Dashboard, uid: string, params: URLSearchParams, scrapeInterval: number) {
@@ -49,6 +62,7 @@ export function useDashboard(dashboard: Dashboard, uid: string, params: URLSearc
 
   const [from, to, region] = [params.get('from') || dashboard.from, params.get('to') || dashboard.to, params.get('region') || undefined]
   const variables = JSON.stringify([...params].filter(([name]) => name.startsWith('var-')))
+  const link = JSON.stringify([from, to, region, inUTC, variables])
   const { context, validRange } = useMemo(() => {
     const now = Date.now()
     const period = readPeriod(from, to, now, inUTC)
@@ -56,15 +70,18 @@ export function useDashboard(dashboard: Dashboard, uid: string, params: URLSearc
     return { context, validRange: !!period }
   }, [from, to, region, inUTC, scrapeInterval, refreshes])
   // The options stay the same while the user only chooses among them.
-  const cache = useMemo(() => new Map<string, unknown>(), [context])
+  const cache = useMemo(() => new Map<string, Answer<unknown>>(), [context])
 
   useLayoutEffect(() => {
     const control = new AbortController()
     const { signal } = control
+    const warnings = new Set<string>()
     const lookup: Lookup = async (path, query) => {
       const key = JSON.stringify([path, query])
-      if (!cache.has(key)) cache.set(key, (await requests.run(signal, () => ask(path, { ...query, region }, { signal }))).data)
-      return cache.get(key)
+      const answer = cache.get(key) ?? (await requests.run(signal, () => ask(path, { ...query, region }, { signal })))
+      cache.set(key, answer)
+      for (const warning of answer.warnings) warnings.add(warning)
+      return answer.data
     }
     const { period } = context
     const scope = new Map(builtIns(period, Math.max(defaultStep, roundInterval(period, 240)), scrapeInterval))
@@ -75,7 +92,8 @@ export function useDashboard(dashboard: Dashboard, uid: string, params: URLSearc
       resolving.current = false
       const linked = { __url_time_range: { from, to }, __all_variables: variableParams(result.choices) }
       const parts = Object.entries(linked).map(([name, all]) => [name, verbatim(changed(new URLSearchParams(), all).toString())] as const)
-      setResolved({ context, choices: result.choices, scope: new Map([...result.scope, ...parts]) })
+      const subject = JSON.stringify([from, to, region, inUTC, result.choices.map((c) => c.values)])
+      setResolved({ context, choices: result.choices, scope: new Map([...result.scope, ...parts]), warnings: [...warnings], link, subject })
       if (lastChanged.current === undefined) return
       lastChanged.current = undefined
       const current = new URLSearchParams(location.search)
@@ -106,5 +124,6 @@ export function useDashboard(dashboard: Dashboard, uid: string, params: URLSearc
     lastChanged.current = name
     go('dashboards', changed(params, { [`var-${name}`]: values }))
   }
-  return { from, to, context, validRange, resolved, every, refresh, choose }
+  const progress: Progress = { subject: resolved?.link === link ? resolved.subject : undefined, refreshing: resolved?.context !== context }
+  return { from, to, context, validRange, resolved, progress, every, refresh, choose }
 }

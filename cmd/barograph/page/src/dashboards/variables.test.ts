@@ -2,12 +2,14 @@
 import { expect, test } from 'vitest'
 import { inQuery } from './interpolate'
 import { readDashboard } from './read'
-import { type Lookup, resolve } from './variables'
+import { isUnknown, type Lookup, resolve, searchOptions } from './variables'
 
 const responses: Record<string, unknown> = {
   'api/v1/label/cluster/values up': ['b', 'a'],
   'api/v1/label/instance/values up{cluster="a",x="1"}': ['a10:9100', 'a2:9100', 'other'],
   'api/v1/label/instance/values up{cluster="b",x="1"}': ['b1:9100'],
+  'api/v1/label/cluster/values up{instance="b1:9100"}': ['b'],
+  'api/v1/label/cluster/values up{instance="gone"}': [],
   'api/v1/query up': { resultType: 'vector', result: [{ metric: { __name__: 'up', id: '7', name: 'db' }, value: [1, '1'] }] },
 }
 const lookup: Lookup = async (path, params) =>
@@ -66,6 +68,22 @@ test('failures and cycles', async () => {
     { name: 'c', type: 'adhoc' },
   ]
   const { choices } = await run(list, 'var-a=kept')
-  expect(choices.map((c) => c.error)).toEqual(['failed', 'failed', 'variables of the type adhoc are not supported'])
+  expect(choices.map((c) => c.error)).toEqual([undefined, 'failed', 'variables of the type adhoc are not supported'])
   expect(choices[0]?.values).toEqual(['kept'])
+  expect(choices.map(isUnknown)).toEqual([false, true, false])
+})
+
+test.each([
+  ['var-host=b1:9100', 'b', undefined],
+  ['var-host=b1:9100&var-c=a', 'a', '“b1:9100” was not found for the selected c'],
+  ['var-host=gone', 'a', '“gone” was not found for the selected c'],
+])('the link %s selects the cluster %s', async (url, cluster, error) => {
+  const { choices } = await run([{ ...chain[0], regex: '' }, chain[1]], url)
+  expect(choices[1]?.values).toEqual([cluster])
+  expect(choices[0]?.error).toBe(error)
+})
+
+test('a search puts the best match first', () => {
+  const options = ['db-web-1', 'other', 'web-10', 'web-1:9100', 'WEB-1', 'web-1'].map((text) => ({ text, value: text }))
+  expect(searchOptions(options, 'web-1').map((o) => o.text)).toEqual(['web-1', 'WEB-1', 'web-1:9100', 'web-10', 'db-web-1'])
 })

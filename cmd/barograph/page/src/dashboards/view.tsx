@@ -2,6 +2,7 @@ import { useCallback, useEffect, useMemo, useState } from 'preact/hooks'
 import { Refusal } from '../app/api'
 import { type Asked, useAsk } from '../app/asked'
 import { escape as escapeText } from '../app/escape'
+import { Failure, Remarks } from '../app/parts'
 import { go, hrefTo } from '../app/place'
 import { TimePicker } from '../time/picker'
 import type { Range } from '../time/times'
@@ -17,19 +18,18 @@ import { columns, type Dashboard } from './model'
 import { PanelCard } from './panel'
 import { defaultStep } from './queries'
 import { readDashboard } from './read'
-import { type Changes, changed, type Resolved, useDashboard } from './state'
+import { type Changes, changed, type Progress, type Resolved, useDashboard } from './state'
 import { writeRange } from './times'
 
 /** View loads a dashboard and shows it. */
 export function View({ uid, params, listing }: { uid: string; params: URLSearchParams; listing: Asked<Listing> }) {
   const file = useAsk<unknown>(`api/v1/dashboards/${encodeURIComponent(uid)}`)
   const dashboard = useMemo(() => readDashboard(file.data), [file.data])
-  if (file.error) {
-    const missing = file.error instanceof Refusal && file.error.status === 404
+  if (file.error instanceof Refusal && file.error.status === 404) {
     return (
       <div class="stack">
         <Card>
-          <EmptyState icon="alert" title={missing ? `There is no dashboard with the UID “${uid}”.` : file.error.message}>
+          <EmptyState icon="alert" title={`There is no dashboard with the UID “${uid}”.`}>
             <a href="dashboards">Show all dashboards</a>
           </EmptyState>
         </Card>
@@ -37,15 +37,25 @@ export function View({ uid, params, listing }: { uid: string; params: URLSearchP
       </div>
     )
   }
+  if (file.error) return <Failure error={file.error} />
   if (file.data === undefined || (!listing.data && !listing.error)) return <Loading />
-  return <Board uid={uid} params={params} dashboard={dashboard} listing={listing.data} />
+  return (
+    <>
+      {listing.error && (
+        <p role="alert" class="notice warn">
+          The scrape interval could not be loaded, so rates may be empty. {listing.error.message}
+        </p>
+      )}
+      <Board uid={uid} params={params} dashboard={dashboard} listing={listing.data} />
+    </>
+  )
 }
 
 const change = (changes: Changes) => go('dashboards', changed(new URLSearchParams(location.search), changes))
 
 function Board({ uid, params, dashboard, listing }: { uid: string; params: URLSearchParams; dashboard: Dashboard; listing?: Listing }) {
   const scrapeInterval = Math.max(defaultStep, (listing?.scrapeIntervalSeconds ?? 0) * 1000)
-  const { from, to, context, validRange, resolved, every, refresh, choose } = useDashboard(dashboard, uid, params, scrapeInterval)
+  const { from, to, context, validRange, resolved, progress, every, refresh, choose } = useDashboard(dashboard, uid, params, scrapeInterval)
   const title = listing?.dashboards.find((d) => d.uid === uid)?.title ?? (dashboard.title || uid)
   useEffect(() => {
     const before = document.title
@@ -60,6 +70,7 @@ function Board({ uid, params, dashboard, listing }: { uid: string; params: URLSe
   const [unfolded, unfold] = useState(false)
   const shown = dashboard.variables.filter((v) => !v.hidden)
   const { period, now } = context
+  const current = progress.subject ? resolved : undefined
   const single = params.get('viewPanel')?.replace(/^panel-/, '')
   return (
     <div class="dash">
@@ -81,7 +92,7 @@ function Board({ uid, params, dashboard, listing }: { uid: string; params: URLSe
         <TimePicker range={{ range: period.to - period.from, end: period.to === now ? undefined : period.to }} onChange={setRange} />
         <Refresh every={every} onRefresh={refresh} onChange={(refresh) => change({ refresh })} />
       </div>
-      <div class={`dash-bar dash-variables ${unfolded ? '' : 'is-folded'}`} hidden={!shown.length}>
+      <div class={`dash-bar dash-variables ${unfolded ? '' : 'is-folded'}`} hidden={!shown.length} aria-busy={!progress.subject}>
         {shown.length > 1 && (
           <button type="button" class="dash-unfold" aria-expanded={unfolded} onClick={() => unfold(!unfolded)}>
             <Icon name={unfolded ? 'down' : 'right'} />
@@ -99,7 +110,7 @@ function Board({ uid, params, dashboard, listing }: { uid: string; params: URLSe
           The time range from “{from}” to “{to}” is not valid. The last hour is shown instead.
         </p>
       )}
-      {resolved?.choices.map(
+      {current?.choices.map(
         ({ variable, error }) =>
           error && (
             <p key={variable.name} role="alert" class="notice warn">
@@ -107,7 +118,8 @@ function Board({ uid, params, dashboard, listing }: { uid: string; params: URLSe
             </p>
           ),
       )}
-      {resolved ? <Rows dashboard={dashboard} resolved={resolved} single={single} onZoom={setRange} /> : <Loading />}
+      <Remarks warnings={current?.warnings.map((w) => `The values of the variables may be incomplete: ${w}`)} />
+      {resolved ? <Rows dashboard={dashboard} resolved={resolved} progress={progress} single={single} onZoom={setRange} /> : <Loading />}
       {dashboard.ignored.length > 0 && <p class="dash-ignored dim">{dashboard.ignored.join(' ')}</p>}
     </div>
   )
@@ -116,6 +128,7 @@ function Board({ uid, params, dashboard, listing }: { uid: string; params: URLSe
 interface RowsProps {
   dashboard: Dashboard
   resolved: Resolved
+  progress: Progress
   /** The ID of the only panel to show. */
   single?: string
   onZoom(range: Range): void
@@ -127,11 +140,11 @@ const singleHeight = 18
 // While the panels of an empty dashboard are hidden, this many of them are still queried, so that they return when there is data.
 const maxProbes = 30
 
-function Rows({ dashboard, resolved, single, onZoom }: RowsProps) {
+function Rows({ dashboard, resolved, progress, single, onZoom }: RowsProps) {
   const { rows, truncated } = useMemo(() => layOut(dashboard.rows, resolved.scope), [dashboard, resolved])
   const [opened, setOpened] = useState<ReadonlyMap<string, boolean>>(new Map())
   const [colours] = useState(() => new Map<string, number>())
-  const [blank, report] = useBlank()
+  const [blank, report] = useBlank(progress.subject)
   const [shown, setShown] = useState(false)
   const hidden = blank && !shown
   const isOpen = ({ key, row }: PlacedRow) => opened.get(key) ?? !row.collapsed
@@ -154,7 +167,8 @@ function Rows({ dashboard, resolved, single, onZoom }: RowsProps) {
           key={p.key}
           placed={p}
           eager={probes.has(p)}
-          context={resolved.context}
+          resolved={resolved}
+          progress={progress}
           colours={colours}
           onContent={report}
           onZoom={onZoom}
