@@ -108,7 +108,7 @@ func (s *server) admin() api.Admin {
 				text += " " + m.String()
 			}
 			s.calls = append(s.calls, text)
-			if mint > maxt {
+			if mint == maxt {
 				return errors.New("nothing lies there")
 			}
 			return nil

@@ -165,7 +165,8 @@ func requestsOutOfOrder(n *node, w *tab) {
 			w.answered()
 		}
 		w.holds()
-		require.NotContains(n.t, w.mainText(), old.result, "while %s is slow", current.address)
+		// The query page marks its last result as busy for a moment, so that quick responses cause no flicker.
+		w.until(fmt.Sprintf("!document.querySelector('main').innerText.includes(%q)", old.result))
 
 		w.fail(noFault, "")
 		w.release()
