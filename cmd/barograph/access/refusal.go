@@ -79,15 +79,20 @@ func (a *account) deny(why reason, predicate string) *refusal {
 
 // write responds in the format of the route's own errors.
 func (f *refusal) write(w http.ResponseWriter, r *http.Request, format format) {
+	writeError(w, r, format, f.challenge(w.Header()), f.text)
+}
+
+// challenge adds the headers that ask for credentials, and returns the status of the response.
+func (f *refusal) challenge(header http.Header) int {
 	status := reasons[f.reason].status
 	switch status {
 	case http.StatusUnauthorized:
-		w.Header().Add("WWW-Authenticate", `Basic realm="Barograph", charset="UTF-8"`)
-		w.Header().Add("WWW-Authenticate", `Bearer realm="Barograph"`)
+		header.Add("WWW-Authenticate", `Basic realm="Barograph", charset="UTF-8"`)
+		header.Add("WWW-Authenticate", `Bearer realm="Barograph"`)
 	case http.StatusForbidden: // As in RFC 6750. Another site tells this from the refusal of a proxy.
-		w.Header().Add("WWW-Authenticate", `Bearer realm="Barograph", error="insufficient_scope"`)
+		header.Add("WWW-Authenticate", `Bearer realm="Barograph", error="insufficient_scope"`)
 	}
-	writeError(w, r, format, status, f.text)
+	return status
 }
 
 // Refuse responds with an error, in the format that the route's handler has for its own.

@@ -115,21 +115,3 @@ func permitted(a *account) (patterns []string) {
 	slices.Sort(patterns)
 	return patterns
 }
-
-// ServeLogin makes a browser ask for a password even if there is an anonymous user, and then leads to the web page. Its path
-// is at the top level, because browsers send a password unasked only to paths below the directory that has asked for it.
-func (g *Guard) ServeLogin(w http.ResponseWriter, r *http.Request) {
-	if users := g.users.Load(); users != nil {
-		a, refused := g.authenticate(users, r)
-		if refused == nil && (a == nil || a == users.anonymous) {
-			refused = refuse(noCredentials, "authentication is required")
-		}
-		if refused != nil {
-			g.refuse(w, r, plain, refused)
-			return
-		}
-	}
-	w.Header().Set("Cache-Control", "no-store")
-	w.Header().Set("Location", "./") // http.Redirect would make it absolute, and lose the prefix.
-	w.WriteHeader(http.StatusSeeOther)
-}

@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"io/fs"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -17,10 +18,12 @@ import (
 //go:embed built
 var built embed.FS
 
-// Addresses are the addresses of the page, as patterns of http.ServeMux: those of Prometheus' pages, old and new, and
-// Barograph's own. The script chooses the view by the address (src/pages.ts).
-var Addresses = []string{
-	"/{$}", "/graph", "/query", "/alerts", "/rules", "/targets", "/service-discovery", "/alertmanager-discovery", "/problems", "/cluster",
+// Addresses are the addresses of the page, as patterns of http.ServeMux.
+var Addresses = slices.Concat([]string{"/{$}"}, views, grafanaAddresses)
+
+// views are the paths of Prometheus' pages, old and new, and of Barograph's own. The script chooses the view by the path (src/pages.ts).
+var views = []string{
+	"/graph", "/query", "/alerts", "/rules", "/targets", "/service-discovery", "/alertmanager-discovery", "/problems", "/cluster",
 	"/explore", "/tsdb-status", "/queries", "/config", "/flags", "/status", "/overview", "/dashboards", "/backtest", "/pushed-groups",
 	"/replication", "/notifications", "/silences", "/routing",
 }
@@ -52,6 +55,11 @@ func Handler() (http.Handler, error) {
 		return nil, err
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.PathValue("uid") != "" {
+			redirectToDashboard(w, r)
+			return
+		}
+
 		name := "/index.html"
 		if strings.HasPrefix(r.URL.Path, Files) {
 			name = r.URL.Path

@@ -91,11 +91,27 @@ func TestAddresses(t *testing.T) {
 	var names []string
 	for _, list := range regexp.MustCompile(`names: \[([^\]]+)\]`).FindAllStringSubmatch(string(text), -1) {
 		for _, name := range regexp.MustCompile(`'([^']*)'`).FindAllStringSubmatch(list[1], -1) {
-			if name[1] == "" {
-				name[1] = "{$}"
-			}
 			names = append(names, "/"+name[1])
 		}
 	}
-	require.ElementsMatch(t, Addresses, names)
+	require.ElementsMatch(t, append([]string{"/"}, views...), names)
+}
+
+func TestLinksOfGrafana(t *testing.T) {
+	h, err := Handler()
+	require.NoError(t, err)
+	mux := http.NewServeMux()
+	for _, address := range Addresses {
+		mux.Handle(address, h)
+	}
+	for path, want := range map[string]string{
+		"/d/machines":                    "../dashboards?uid=machines",
+		"/d/machines/":                   "../../dashboards?uid=machines",
+		"/d/machines/a%2Fb?var-x=1&to=2": "../../dashboards?uid=machines&var-x=1&to=2",
+		"/d/a&b/title/more":              "../../../dashboards?uid=a%26b",
+	} {
+		resp, _ := get(t, mux, path)
+		require.Equal(t, http.StatusFound, resp.StatusCode, path)
+		require.Equal(t, want, resp.Header.Get("Location"), path)
+	}
 }
