@@ -150,7 +150,7 @@ func TestGlobalAlertsLinkToAllRegions(t *testing.T) {
 		w.more = func(o *ruler.Options) {
 			o.Notify = func(notices []ruler.Notice) {
 				for _, n := range notices {
-					links.Store(n.Expr, ruler.Link(n.Expr, n.AllRegions))
+					links.Store(n.Expr, ruler.Link(n.Expr, "ID", n.AllRegions))
 				}
 			}
 		}
@@ -160,8 +160,8 @@ func TestGlobalAlertsLinkToAllRegions(t *testing.T) {
 
 		direct, _ := links.Load("remote")
 		chained, _ := links.Load("total")
-		require.Equal(t, "/graph?g0.expr=remote&g0.tab=1&g0.region=all", direct)
-		require.Equal(t, "/graph?g0.expr=total&g0.tab=1", chained)
+		require.Equal(t, "/graph?g0.expr=remote&g0.tab=1&g0.alert=ID&g0.region=all", direct)
+		require.Equal(t, "/graph?g0.expr=total&g0.tab=1&g0.alert=ID", chained)
 	})
 }
 

@@ -36,8 +36,9 @@ type Sample struct {
 type Notice struct {
 	Labels, Annotations labels.Labels
 	StartsAt, EndsAt    int64 // Unix milliseconds
-	Expr                string
-	AllRegions          bool // see Link
+	// These are the arguments for Link.
+	Expr, LinkID string
+	AllRegions   bool
 }
 
 // Options of a Ruler. Self, Query, Append, Ledger, Propose, Members and Notify have no default.

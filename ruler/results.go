@@ -129,7 +129,10 @@ func (r *Ruler) notices(g *rules.Group, rule *rules.Rule, alerts []*alert.Alert)
 	out := make([]Notice, len(alerts))
 	allRegions := len(alerts) > 0 && r.readsAllRegions(g, rule)
 	for i, a := range alerts {
-		out[i] = Notice{Labels: a.Labels, Annotations: a.Annotations, StartsAt: a.FiredAt, EndsAt: a.ValidUntil, Expr: rule.Query(), AllRegions: allRegions}
+		out[i] = Notice{
+			Labels: a.Labels, Annotations: a.Annotations, StartsAt: a.FiredAt, EndsAt: a.ValidUntil,
+			Expr: rule.Query(), LinkID: LinkID(g.Owner, a.Labels), AllRegions: allRegions,
+		}
 		if a.ResolvedAt != 0 {
 			out[i].EndsAt = a.ResolvedAt
 		}

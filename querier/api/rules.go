@@ -71,6 +71,8 @@ type Alerting struct {
 	KeepFiringFor float64       `json:"keepFiringFor"`
 	Annotations   labels.Labels `json:"annotations"`
 	Alerts        []Alert       `json:"alerts"`
+	// TemplateError is set if a template has failed for one of the alerts. As in Prometheus, that does not affect Rule.Health.
+	TemplateError string `json:"templateError,omitempty"`
 }
 
 // Alert is one series of an alerting rule that is pending or firing.
@@ -84,6 +86,8 @@ type Alert struct {
 	Value string `json:"value"`
 	// Owner of the alert's group. The API sets it in the list of all alerts.
 	Owner string `json:"owner,omitempty"`
+	// LinkID identifies the alert in its link to the query page.
+	LinkID string `json:"linkId,omitempty"`
 	// SentLabels are the labels of a firing alert as Alertmanager gets them. The API sets them on request.
 	SentLabels labels.Labels `json:"sentLabels,omitzero"`
 }
@@ -107,18 +111,15 @@ func (a *API) labelSent(r request) (func([]Alert) []Alert, error) {
 	}, nil
 }
 
-// ruleGroups returns the groups that a request may see. A user with a scope learns no nodes, and sees owners only if it reads
-// several tenants.
+// ruleGroups returns the groups that a request may see. A user with a scope learns no nodes.
 func (a *API) ruleGroups(r request) ([]RuleGroup, error) {
 	if a.opts.Rules == nil {
 		return nil, nil
 	}
 	groups, err := a.opts.Rules(r.Context(), r.value("owner"))
-	if owners := scope.UserOf(r.Context()).Owners(); owners != nil {
+	if scope.UserOf(r.Context()).Owner() != "" {
 		for i := range groups {
-			if groups[i].Node = ""; len(owners) == 1 {
-				groups[i].Owner = ""
-			}
+			groups[i].Node = ""
 		}
 	}
 	return groups, err

@@ -195,7 +195,27 @@ func (x *expansion) expand(ctx context.Context, text string, s *promql.Sample, d
 		p.logged = true
 		x.Logger.Warn("Could not expand a template of an alert", "alert", rules.Shorten(x.rule.Name), "err", why)
 	}
-	return "<error expanding template: " + why + ">", nil
+	return failurePrefix + why + failureSuffix, nil
+}
+
+// These surround the error that replaces a template, as in Prometheus.
+const failurePrefix, failureSuffix = "<error expanding template: ", ">"
+
+// TemplateError describes the first label or annotation of the alerts whose template has failed, if there is one.
+func TemplateError(alerts []*Alert) (text string) {
+	check := func(kind string, expanded labels.Labels) {
+		expanded.Range(func(l labels.Label) {
+			why, failed := strings.CutPrefix(l.Value, failurePrefix)
+			if failed && text == "" {
+				text = fmt.Sprintf("the template of the %s %s has failed: %s", kind, l.Name, strings.TrimSuffix(why, failureSuffix))
+			}
+		})
+	}
+	for i := 0; i < len(alerts) && text == ""; i++ {
+		check("label", alerts[i].Labels)
+		check("annotation", alerts[i].Annotations)
+	}
+	return text
 }
 
 // prepare returns the guarded text of a template.

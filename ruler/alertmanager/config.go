@@ -264,6 +264,10 @@ func (c *Config) parseTemplates(opts *Options) (err error) {
 	base.Path, base.RawPath = strings.TrimRight(base.Path, "/"), ""
 	c.templates.ExternalURL = &base
 
+	library, err := c.textTemplates.Clone()
+	if err != nil {
+		return err
+	}
 	for _, t := range c.sources.Templates {
 		if _, err := c.textTemplates.New(filepath.Base(t.Path)).Parse(string(t.Text)); err != nil {
 			return err
@@ -272,7 +276,7 @@ func (c *Config) parseTemplates(opts *Options) (err error) {
 			return err
 		}
 	}
-	return nil
+	return narrowLinks(c.textTemplates, library)
 }
 
 // compile prepares routes, inhibition rules and time intervals.

@@ -79,18 +79,14 @@ func (o *ownAlerts) read(v *ledger.View) (changed bool) {
 func (g *ownGroup) empty() bool { return len(g.alerts)+len(g.undecided) == 0 }
 
 func (o *ownAlerts) convert(g *ledger.Group) *ownGroup {
-	out := &ownGroup{}
+	out, base := &ownGroup{}, o.config.templates.ExternalURL.String()
 	for _, rule := range o.alerting(g) {
 		if rule.Undecided {
 			out.undecided = append(out.undecided, ruleName{g.Key.Owner, rule.Name})
 		}
-		if len(rule.Alerts) == 0 {
-			continue
-		}
-		link := o.config.templates.ExternalURL.String() + ruler.Link(rule.Expr, rule.AllRegions)
 		for _, a := range rule.Alerts {
 			if one := o.copyOf(g, &rule, a); one != nil {
-				one.GeneratorURL = link
+				one.GeneratorURL = base + ruler.Link(rule.Expr, ruler.LinkID(g.Key.Owner, a.Labels), rule.AllRegions)
 				out.alerts = append(out.alerts, ownAlert{Alert: one, id: one.ID(), phase: a.State, sentAt: a.LastSentAt, evaluatedAt: rule.EvaluatedAt})
 			}
 		}

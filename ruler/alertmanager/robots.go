@@ -23,7 +23,7 @@ import (
 const (
 	robotTitle = `[{{ .Status | toUpper }}{{ with .Alerts.Firing }}:{{ len . }}{{ end }}] ` +
 		`{{ or .CommonLabels.alertname (.GroupLabels.Values | join " ") "Alerts" }}`
-	robotLink = `{{ .ExternalURL }}/#/alerts?receiver={{ .Receiver | urlquery }}`
+	robotLink = `{{ .ExternalURL }}/#/alerts?receiver={{ .Receiver | urlquery }}{{ _filter . }}`
 	robotText = `{{ range .Alerts }}
 
 {{ .Status | title }}: {{ or .Annotations.summary .Labels.alertname "alert" }}

@@ -40,7 +40,7 @@ Firing: 磁盘 is full
 - labels: alertname=A, id=a
 - since `+r.began.Format("2006-01-02 15:04:05 MST")+`
 
-http://barograph/#/alerts?receiver=hook`, textOf(r.t, m))
+http://barograph/#/alerts?receiver=hook&filter=%7Balertname%3D%22A%22%2Cid%3D%22a%22%7D`, textOf(r.t, m))
 		}
 		r.resolve("a")
 		time.Sleep(time.Minute)

@@ -70,7 +70,7 @@ func TestLinksInAlerts(t *testing.T) {
 				if secure {
 					want = "https://"
 				}
-				require.Equal(t, want+r.node.Addresses()[0].String()+prefix+"/graph?g0.expr=vector%2842%29+%3E+1&g0.tab=1", l.get())
+				require.Equal(t, want+r.node.Addresses()[0].String()+prefix+"/graph?g0.expr=vector%2842%29+%3E+1&g0.tab=1&g0.alert=6964ee7008630f55", l.get())
 				r.url = ""
 				r.client.Transport = &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
 				resp, text := r.do(http.MethodGet, l.get(), "")

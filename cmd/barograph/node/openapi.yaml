@@ -2193,6 +2193,11 @@ paths:
       tags: [process]
       operationId: login
       summary: 'Makes a browser ask for a password, even if there is an anonymous user.'
+      parameters:
+      - name: next
+        in: query
+        description: 'The page of the web UI to return to, such as `alerts?search=disk`. Anything else leads to the start page.'
+        schema: {type: string}
       responses:
         '303':
           description: 'The caller has valid credentials or needs none, and is sent to the web UI.'
@@ -2822,6 +2827,7 @@ components:
         keepFiringFor: {type: number, description: Seconds.}
         annotations: {$ref: '#/components/schemas/Labels'}
         alerts: {type: [array, 'null'], items: {$ref: '#/components/schemas/Alert'}}
+        templateError: {type: string, description: 'Why the template of a label or an annotation has failed for one of the alerts. It does not affect `health`.'}
     Alert:
       type: object
       required: [labels, annotations, state, value]
@@ -2833,6 +2839,7 @@ components:
         keepFiringSince: {type: string, format: date-time}
         owner: {type: string, description: The user with a scope that the rule group belongs to.}
         value: {type: string, description: A number in scientific notation. It is empty for an alert of a central group.}
+        linkId: {type: string, description: 'Identifies the alert in its link to the query page, as the parameter `g0.alert`.'}
         sentLabels: {$ref: '#/components/schemas/Labels'}
     Alertmanager: {type: object, required: [url], properties: {url: {type: string}}}
 

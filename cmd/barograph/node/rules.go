@@ -163,7 +163,7 @@ func (n *Node) notify(notices []ruler.Notice) {
 		alerts[i] = notify.Alert{
 			Labels: a.Labels, Annotations: a.Annotations,
 			StartsAt: time.UnixMilli(a.StartsAt), EndsAt: time.UnixMilli(a.EndsAt),
-			GeneratorURL: base + ruler.Link(a.Expr, a.AllRegions),
+			GeneratorURL: base + ruler.Link(a.Expr, a.LinkID, a.AllRegions),
 		}
 	}
 	n.notifier.Send(alerts)

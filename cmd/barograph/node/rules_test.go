@@ -187,7 +187,7 @@ func TestRulesAlert(t *testing.T) {
 	told := <-received
 	require.Contains(t, told, "/api/v2/alerts [")
 	require.Contains(t, told, `"labels":{"alertname":"Low","region":"north","severity":"page","tank":"a"}`)
-	require.Contains(t, told, `"generatorURL":"https://barograph.example.org/metrics/graph?g0.expr=level+%3C+10\u0026g0.tab=1"`)
+	require.Contains(t, told, `"generatorURL":"https://barograph.example.org/metrics/graph?g0.expr=level+%3C+10\u0026g0.tab=1\u0026g0.alert=572b390b059de53e"`)
 	eventually(t, func() bool { return len(r.values(`ALERTS{alertname="Low",alertstate="firing"}[1m]`)) > 0 })
 	_, text := r.do(http.MethodGet, "/api/v1/alertmanagers", "")
 	require.Contains(t, text, `"activeAlertmanagers":[{"url":"http://`+addr+`/api/v2/alerts"}]`)

@@ -59,10 +59,14 @@ func shownRule(r *ruler.RuleStatus, g *ruler.GroupStatus) api.Rule {
 	shown.Alerting = &api.Alerting{
 		Duration: r.For.Seconds(), KeepFiringFor: r.KeepFiringFor.Seconds(), Annotations: r.Annotations,
 	}
+	if !g.Central {
+		shown.TemplateError = alert.TemplateError(r.Alerts)
+	}
 	state := alert.Inactive
 	for _, a := range r.Alerts {
 		state = max(state, a.State)
 		one := shownAlert(a)
+		one.LinkID = ruler.LinkID(g.Owner, a.Labels)
 		if g.Central {
 			one.Value = ""
 		}

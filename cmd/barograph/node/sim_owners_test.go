@@ -113,10 +113,11 @@ func TestOwnersOfRuleGroups(t *testing.T) {
 		time.Sleep(45 * time.Second)
 		both := []string{`a firing {alertname="Long", team="a"}`, `b firing {alertname="Long", team="b"}`}
 		require.Equal(t, both, first.alertsAs(""))
-		require.Equal(t, []string{`firing {alertname="Long", team="b"}`}, first.alertsAs("b"))
+		require.Equal(t, both[1:], first.alertsAs("b"))
 		own := first.rulesAs("b", "/api/v1/rules?owner=a").Groups
 		require.Len(t, own, 1)
-		require.Empty(t, own[0].Node+own[0].Owner)
+		require.Empty(t, own[0].Node)
+		require.Equal(t, "b", own[0].Owner)
 		require.Equal(t, "2", own[0].Rules[1].Alerts[0].Annotations.Get("total"))
 		page := first.rulesAs("", "/api/v1/rules?group_limit=1")
 		require.Equal(t, "b", first.rulesAs("", "/api/v1/rules?group_limit=1&group_next_token="+page.GroupNextToken).Groups[0].Owner)
@@ -149,7 +150,7 @@ func TestOwnersOfRuleGroups(t *testing.T) {
 
 		second.setUsers(strings.Replace(a, "team: a", "team: a, env: prod", 1))
 		time.Sleep(15 * time.Second)
-		require.Equal(t, []string{`firing {alertname="Long", env="prod", team="a"}`}, second.alertsAs("a"))
+		require.Equal(t, []string{`a firing {alertname="Long", env="prod", team="a"}`}, second.alertsAs("a"))
 		require.Contains(t, second.callAs("", http.MethodGet, "/api/v1/status/problems", ""), `"rules-paused"`)
 		second.callAs("", http.MethodDelete, "/config/v1/rules/ns?owner=b", "")
 		require.Len(t, second.rulesAs("", "/api/v1/rules").Groups, 1)

@@ -189,7 +189,7 @@ func countRules(groups []api.RuleGroup) (alertCounts, ruleCounts) {
 			rules.Groups, rules.Rules = rules.Groups+1, rules.Rules+len(g.Rules)
 		}
 		for _, rule := range g.Rules {
-			if rule.Health == "err" {
+			if rule.Health == "err" || rule.Alerting != nil && rule.TemplateError != "" {
 				rules.Failing++
 			}
 			if rule.Alerting == nil {
