@@ -101,7 +101,8 @@ func queryByKeyboard(t *testing.T, n *node) {
 // The link of an alert shows the expression that its rule compares, and the threshold.
 func queryOfAlert(t *testing.T, n *node) {
 	w := newTab(t, telephone)
-	w.open(n.url + "/graph?g0.expr=" + url.QueryEscape("load > 36") + "&g0.tab=1")
+	w.open(n.url + "/alerts?state=firing")
+	w.clickText(".rows a", "HighLoad")
 	w.shows("HighLoad is firing")
 	w.shows("The load of host4 is <b>high</b>")
 	w.until("document.querySelector('a[href=\"https://runbooks.example.org/load\"]')")

@@ -52,7 +52,7 @@ barograph:
 	w := newTab(t, desk)
 	w.open(n.url + "/query")
 	w.shows("Sign in to view the Query page.")
-	w.until("document.querySelector('header a[href=login]').innerText === 'Sign in'")
+	w.until("document.querySelector('header a[href^=login]').innerText === 'Sign in'")
 
 	signIn(w, "payments")
 	w.shows("Scope\n" + `{team="payments"}`)

@@ -8,6 +8,7 @@ import { escapeRendered, escape as escapeText } from './app/escape'
 import { Header } from './app/header'
 import { followLinks, go, usePlace } from './app/place'
 import { theme, useSetting } from './app/settings'
+import { SignIn } from './app/signin'
 import { loadUser, may, user } from './app/user'
 import { firstLook } from './cluster/told'
 import { fromAlertmanagerLink } from './notifications/matchers'
@@ -43,13 +44,13 @@ function Unavailable({ page }: { page?: Page }) {
     <Card>
       {!page ? (
         <EmptyState icon="search" title="This page does not exist." />
-      ) : user.name === 'anonymous' ? (
-        <EmptyState icon="user" title="You are not signed in.">
-          <a href="login">Sign in</a> to view the {page.title} page.
+      ) : user.name === 'anonymous' || user.refused ? (
+        <EmptyState icon="user" title={user.refused ? 'The node has refused your credentials.' : 'You are not signed in.'}>
+          <SignIn /> to view the {page.title} page.
         </EmptyState>
       ) : (
         <p role="alert" class="notice bad">
-          {user.refused ?? `The user ${user.name} does not have permission to view the ${page.title} page.`}
+          The user {user.name} does not have permission to view the {page.title} page.
         </p>
       )}
     </Card>

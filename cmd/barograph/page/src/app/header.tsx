@@ -7,6 +7,7 @@ import './header.css'
 import { hrefTo } from './place'
 import { ProblemLine } from './problemline'
 import { theme, useSetting, utc } from './settings'
+import { SignIn } from './signin'
 import { lastTenant, type Site, user } from './user'
 
 /** Header names the cluster, links to the sections and to the pages of the current one, and shows the most severe problem. */
@@ -99,11 +100,7 @@ function UserMenu() {
   )
   return (
     <>
-      {user.name === 'anonymous' && (
-        <a class="button" href="login">
-          Sign in
-        </a>
-      )}
+      {user.name === 'anonymous' && <SignIn class="button" />}
       <Popover label="Account" button={button}>
         {() => (
           <>

@@ -131,7 +131,7 @@ function Alerts({ figures }: { figures?: Figures }) {
   const details = alerts && (showSeverities(alerts) || (alerts.pending > 0 && `${count(alerts.pending)} pending`))
   return (
     <Stat label={label} value={alerts ? count(alerts.firing) : unknown} tone={worst && severityTone(worst[0])} href={hrefTo('alerts')}>
-      {details || (!figures ? blank : figures.rules.rules > 0 ? 'none pending' : 'no rules yet')}
+      {details || (!figures ? blank : figures.rules.rules > 0 || user.scope ? 'none pending' : 'no rules yet')}
     </Stat>
   )
 }
@@ -160,7 +160,7 @@ function Rules({ figures }: { figures?: Figures }) {
       tone={rules?.failing ? 'bad' : undefined}
       href={hrefTo('rules')}
     >
-      {rules ? outOf(rules.rules, 'rule') : blank}
+      {!rules ? blank : user.scope && !rules.rules ? 'none of your own' : outOf(rules.rules, 'rule')}
     </Stat>
   )
 }

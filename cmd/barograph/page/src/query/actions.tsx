@@ -17,7 +17,7 @@ interface ActionsProps {
 
 /** Actions are the link to the backtest, and the menu of what else can be done with a query. */
 export function Actions({ panel, result, onChange, onFormat, onNote }: ActionsProps) {
-  const { expr, explain, region } = panel
+  const { explain } = panel
   const copyLink = async () =>
     onNote((await copy(location.href)) ? 'Link copied.' : 'The link could not be copied. Use the address bar instead.')
   const series = result?.graph?.series
@@ -38,7 +38,7 @@ export function Actions({ panel, result, onChange, onFormat, onNote }: ActionsPr
   ]
   return (
     <>
-      {may('api/v1/rules/backtest', 'POST') && <Backtest expr={expr} region={region} />}
+      {may('api/v1/rules/backtest', 'POST') && <Backtest {...panel} />}
       <Popover label="More actions" iconOnly class="square query-more" button={<Icon name="more" />}>
         {(close) => (
           <div class="query-menu">
@@ -63,16 +63,20 @@ export function Actions({ panel, result, onChange, onFormat, onNote }: ActionsPr
   )
 }
 
-function Backtest({ expr, region }: Pick<Panel, 'expr' | 'region'>) {
+function Backtest({ expr, region, alert, alertId = '1' }: Panel) {
   const content = (
     <>
       <Icon name="bell" />
       <span class="query-wide">Backtest</span>
     </>
   )
-  // A backtest reads only the local region, so it would not test what is shown for another one.
-  return expr && !region ? (
-    <a class="button" href={hrefTo('backtest', { expr })} title="See when this expression would have fired">
+  // A backtest reads only the local region, so it would not test what is shown for another one. A rule knows its regions.
+  return expr && (alert || !region) ? (
+    <a
+      class="button"
+      href={hrefTo('backtest', alert ? { expr, alert: alertId } : { expr })}
+      title="See when this expression would have fired"
+    >
       {content}
     </a>
   ) : (

@@ -1,64 +1,102 @@
 import { useAsk } from '../app/asked'
+import { Loaded } from '../app/parts'
 import { hrefTo } from '../app/place'
 import { useSetting, utc } from '../app/settings'
 import { ago, showSpan, showTime } from '../app/time'
-import { ifAllowed } from '../app/user'
+import { ifAllowed, user } from '../app/user'
+import type { Labels } from '../app/words'
+import { type Alert, failureOf, type Group, type Rule } from '../rules/groups'
+import { findLinked, type Linked } from '../rules/linked'
+import { isLink } from '../rules/links'
 import { Icon } from '../ui/icon'
+import { Chips } from '../ui/marks'
 
-interface Rule {
-  name: string
-  query: string
-  duration: number
-  annotations?: Record<string, string>
-  alerts?: { state: string; activeAt?: string; annotations?: Record<string, string> }[]
+interface AlertLineProps {
+  expr: string
+  /** The alert that the link names. Without one, the link is that of a rule. */
+  linkId?: string
+  onSince(time: number): void
 }
 
 /** AlertLine says of the alert whose link was followed since when it fires, and what it means. */
-export function AlertLine({ expr, onSince }: { expr: string; onSince(time: number): void }) {
-  useSetting(utc)
-  const { data } = useAsk<{ groups: { rules: Rule[] }[] }>(ifAllowed('api/v1/rules'), { type: 'alert' }, 15e3)
-  const rules = (data?.groups ?? []).flatMap((g) => g.rules).filter((r) => squeezed(r.query) === squeezed(expr))
-  return rules.map((r, i) => <One key={i} rule={r} onSince={onSince} />)
+export function AlertLine({ expr, linkId, onSince }: AlertLineProps) {
+  const asked = useAsk<{ groups: Group[] }>(ifAllowed('api/v1/rules'), { type: 'alert' }, 15e3)
+  // The graph below has a placeholder of its own.
+  return (
+    <Loaded asked={{ ...asked, loading: false }}>
+      {({ groups }) => {
+        const found = findLinked(groups, expr, linkId)
+        if (!found.length && linkId) return <NoRule />
+        return found.map((linked, i) => <Line key={i} {...linked} named={!!linkId} onSince={onSince} />)
+      }}
+    </Loaded>
+  )
 }
 
-const squeezed = (text: string) => text.replace(/\s+/g, '')
+/** absence says why the linked alert is not shown. A user with a scope can't tell one that has ended from one that is hidden. */
+const absence = () =>
+  user.scope ? 'The alert of this link is not among the active alerts that you may see.' : 'The alert of this link is not active any more.'
 
-function One({ rule, onSince }: { rule: Rule; onSince(time: number): void }) {
-  const alerts = rule.alerts ?? []
-  const firing = alerts.filter((a) => a.state === 'firing')
-  const active = firing.length ? firing : alerts.filter((a) => a.state === 'pending')
-  const since = Math.min(...active.map((a) => Date.parse(a.activeAt ?? '')).filter((t) => t > 0))
-  const notes = active[0]?.annotations ?? {}
-  const held = rule.duration > 0 ? ` It fires when the condition has been true for ${showSpan(rule.duration * 1000)}.` : ''
-  const count = active.length > 1 ? ` for ${active.length} series` : ''
-  const summary = notes.summary ?? notes.description ?? notes.message
+function NoRule() {
   return (
-    <div class={'notice query-notice query-alert' + (firing.length ? ' bad' : active.length ? ' warn' : '')}>
+    <p class="notice query-notice">
+      <Icon name="bell" />
+      <span>{user.scope ? absence() : 'The alert of this link is not active here, and no rule has its expression.'}</span>
+    </p>
+  )
+}
+
+function Line({ rule, alert, named, onSince }: Linked & { named: boolean; onSince(time: number): void }) {
+  const notes = alert?.annotations ?? withoutTemplates(rule.annotations)
+  const summary = notes.summary ?? notes.description ?? notes.message
+  const state = named ? alert?.state : rule.state
+  const failure = failureOf(rule)
+  return (
+    <div class={`notice query-notice query-alert ${state === 'firing' ? 'bad' : state === 'pending' ? 'warn' : ''}`}>
       <Icon name="bell" />
       <div>
+        {named && !alert && rule.state !== 'unknown' && <b>{absence()} </b>}
         <b>
-          <a href={hrefTo('alerts', { search: rule.name })}>{rule.name}</a> {firing.length ? 'is firing' : active.length ? 'is pending' : 'is not firing'}
-          {count}.
+          <a href={hrefTo('alerts', { search: rule.name })}>{rule.name}</a> {alert ? `is ${alert.state}` : ruleStatus(rule, named)}.
         </b>
-        {active.length > 0 && (
-          <>
-            {' '}
-            The condition has been true since{' '}
-            <button type="button" class="query-since" title="Graph the time since then" onClick={() => onSince(since)}>
-              {showTime(since)}
-            </button>{' '}
-            ({ago(since)}).
-          </>
-        )}
-        {!firing.length && held}
+        {alert && <Since alert={alert} onSince={onSince} />}
+        {state !== 'firing' && !!rule.duration && ` It fires when the condition has been true for ${showSpan(rule.duration * 1000)}.`}
         {summary && <div>{summary}</div>}
+        {alert && <Chips labels={Object.entries(alert.labels).filter(([name]) => name !== 'alertname')} />}
+        {failure && <div class="bad">The rule is failing: {failure}</div>}
       </div>
-      {/^https?:\/\//.test(notes.runbook_url ?? '') && (
+      {isLink(notes.runbook_url ?? '') && (
         <a class="button small" href={notes.runbook_url}>
           Runbook
           <Icon name="external" />
         </a>
       )}
     </div>
+  )
+}
+
+/** withoutTemplates returns the annotations of a rule that are the same for all its alerts. */
+const withoutTemplates = (annotations: Labels = {}): Labels =>
+  Object.fromEntries(Object.entries(annotations).filter(([, text]) => !text.includes('{{')))
+
+function ruleStatus({ state, alerts }: Rule, others: boolean): string {
+  if (state === 'unknown') return 'has not been evaluated yet'
+  const count = alerts?.filter((a) => a.state === state).length
+  return count ? `is ${state} for ${count} ${others ? 'other ' : ''}series` : 'is not firing'
+}
+
+function Since({ alert, onSince }: { alert: Alert; onSince(time: number): void }) {
+  useSetting(utc)
+  const since = Date.parse(alert.activeAt ?? '')
+  if (!since) return null
+  return (
+    <>
+      {' '}
+      The condition has been true since{' '}
+      <button type="button" class="query-since" title="Graph the time since then" onClick={() => onSince(since)}>
+        {showTime(since)}
+      </button>{' '}
+      ({ago(since)}).
+    </>
   )
 }

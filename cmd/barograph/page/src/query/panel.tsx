@@ -98,7 +98,7 @@ export function PanelView({ panel, focused, onChange, onRemove }: PanelProps) {
           <Actions panel={panel} result={result} onChange={change} onFormat={format} onNote={setNote} />
         </Toolbar>
         <div class="query-result">
-          {panel.alert && <AlertLine expr={expr} onSince={(time) => change({ end: undefined, ...since(time, Date.now()) })} />}
+          {panel.alert && <AlertLine expr={expr} linkId={panel.alertId} onSince={(time) => change({ end: undefined, ...since(time, Date.now()) })} />}
           {error && (
             <p role="alert" class="notice bad query-notice">
               <Icon name="alert" />

@@ -27,6 +27,8 @@ export interface Panel {
   live: boolean
   /** The link is that of an alert. */
   alert: boolean
+  /** The linkId of that alert, if the link names one. */
+  alertId?: string
 }
 
 export const hour = 3600e3
@@ -66,7 +68,8 @@ export function readPanels(params: URLSearchParams): Panel[] {
     if (draw === 'all' || draw === 'written') p.draw = draw
     p.live = get('live') === '1'
     // Rules and Alertmanager link to the table of an expression, and say nothing else.
-    p.alert = get('alert') === '1' || (get('tab') === '1' && !get('range_input'))
+    p.alert = !!get('alert') || (get('tab') === '1' && !get('range_input'))
+    if (!['', '1'].includes(get('alert'))) p.alertId = get('alert')
     panels.push(p)
   }
   return panels
@@ -103,7 +106,7 @@ export function writePanels(panels: Panel[]): URLSearchParams {
     set('region', p.region)
     set('draw', p.draw)
     set('live', p.live && '1')
-    set('alert', p.alert && '1')
+    set('alert', p.alert && (p.alertId ?? '1'))
   })
   return params
 }

@@ -1,9 +1,9 @@
 import { useMemo } from 'preact/hooks'
-import { useAsk } from '../app/asked'
-import { Narrow, NoMatch, sameText, type State } from '../app/narrow'
+import { type Asked, useAsk } from '../app/asked'
+import { Narrow, NoMatch, type State, sameText } from '../app/narrow'
 import { Loaded } from '../app/parts'
 import { hrefTo } from '../app/place'
-import { Rows, type Column, type Row } from '../app/rows'
+import { type Column, type Row, Rows } from '../app/rows'
 import { useSetting, utc } from '../app/settings'
 import { showSpan, showTime } from '../app/time'
 import { user } from '../app/user'
@@ -13,7 +13,7 @@ import { mutingBadge, useFiring } from '../notifications/parts'
 import { plural } from '../status/plural'
 import { Card, EmptyState } from '../ui/card'
 import { Badge, Chips } from '../ui/marks'
-import { alertRows, queryParams, type AlertRow, type Group, severityName } from './groups'
+import { type AlertRow, alertRows, failureOf, type Group, queryParams, severityName } from './groups'
 import { isLink, silenceURL } from './links'
 import { nameWidth, ruleLinks, severityBadge, severityTone, showValue, stateMark } from './marks'
 
@@ -40,7 +40,7 @@ export function Alerts() {
   const asked = useAsk<{ groups: Group[] }>('api/v1/rules', { type: 'alert', sent_labels: user.alertmanagerUrl ? true : undefined }, 10e3)
   const inUTC = useSetting(utc)
   const firing = useFiring()
-  const { rows: plain, common } = useMemo(() => alertRows(asked.data?.groups ?? []), [asked.data])
+  const { rows: plain, common } = useMemo(() => alertRows(asked.last?.groups ?? []), [asked.last])
   const rows = useMemo(() => withMuting(plain, firing.alerts.data, firing.muting), [plain, firing.alerts.data, firing.silences])
   const row = useMemo(() => (r: NotifiedRow) => alertRow(r), [inUTC])
   const width = useMemo(() => nameWidth(rows.map((r) => r.name)), [rows])
@@ -54,22 +54,27 @@ export function Alerts() {
             {(found) => (
               <>
                 <ScopeNote />
-<PostedNote all={firing.alerts.data} />
-{shared.length > 0 && (
+                <NotifiedNote alerts={firing.alerts} />
+                {shared.length > 0 && (
                   <p class="rules-common">
                     <span class="dim">Common labels:</span> <Chips labels={shared} />
                   </p>
                 )}
-                {found.length ? <Rows label="Alerts" columns={columns} items={found} keyOf={(r) => r.key} same={sameText} row={row} /> : <NoMatch title="No alerts match." param="state" />}
+                {found.length ? (
+                  <Rows label="Alerts" columns={columns} items={found} keyOf={(r) => r.key} same={sameText} row={row} />
+                ) : (
+                  <NoMatch title="No alerts match." param="state" />
+                )}
               </>
             )}
           </Narrow>
         ) : (
           <Card>
             <ScopeNote />
-<PostedNote all={firing.alerts.data} />
-<EmptyState icon="bell" title="There are no alerting rules.">
-              Load a rule file with <code>barograph rules load</code>, or list it under <code>rule_files</code>. You can <a href={hrefTo('backtest')}>backtest an alert</a> first.
+            <NotifiedNote alerts={firing.alerts} />
+            <EmptyState icon="bell" title={user.scope ? 'You have no alerting rules of your own.' : 'There are no alerting rules.'}>
+              Load a rule file with <code>barograph rules load</code>, or list it under <code>rule_files</code>. You can{' '}
+              <a href={hrefTo('backtest')}>backtest an alert</a> first.
             </EmptyState>
           </Card>
         )
@@ -90,9 +95,16 @@ function withMuting(rows: AlertRow[], all: Firing[] | undefined, mutingOf: (a: F
   })
 }
 
-/** PostedNote points to the alerts that this page lacks. */
-function PostedNote({ all = [] }: { all?: Firing[] }) {
-  const posted = all.filter((a) => !a.rule).length
+/** NotifiedNote says what this page lacks of the built-in Alertmanager: the alerts of other servers, or everything. */
+function NotifiedNote({ alerts }: { alerts: Asked<Firing[]> }) {
+  if (alerts.error) {
+    return (
+      <p role="status" class="notice warn">
+        It is unknown which alerts are silenced, and whether other servers have posted any. {alerts.error.message}
+      </p>
+    )
+  }
+  const posted = alerts.data?.filter((a) => !a.rule).length
   if (!posted) return null
   return (
     <p class="notice">
@@ -104,7 +116,11 @@ function PostedNote({ all = [] }: { all?: Firing[] }) {
 /** ScopeNote tells scoped users that a short list does not mean that all is well. */
 function ScopeNote() {
   if (!user.scope) return null
-  return <p class="notice">Only alerts from your own rules are shown. Other owners’ rules may also be firing for your series.</p>
+  return (
+    <p class="notice">
+      Only the alerts of your own rules, and yours of central rules, are shown. Other owners’ rules may also be firing for your series.
+    </p>
+  )
 }
 
 /** Severities counts the firing alerts by severity. The rows are sorted, so the most urgent comes first. */
@@ -125,7 +141,9 @@ function Severities({ rows }: { rows: AlertRow[] }) {
 }
 
 function alertRow({ state, name, rule, group, severity, labels, alert, since, notified }: NotifiedRow): Row {
-  const graph = group.central ? queryParams(`ALERTS{alertname=${JSON.stringify(name)}}`, since) : { ...queryParams(rule.query, since, group), 'g0.alert': '1' }
+  const graph = group.central
+    ? queryParams(`ALERTS{alertname=${JSON.stringify(name)}}`, since)
+    : { ...queryParams(rule.query, since, group), 'g0.alert': alert?.linkId ?? '1' }
   const link = (
     <a href={hrefTo('query', graph)} title="Show the graph" class="rules-name">
       {name}
@@ -133,14 +151,18 @@ function alertRow({ state, name, rule, group, severity, labels, alert, since, no
   )
   const shown = state === 'err' ? stateMark('failing') : state === 'unknown' ? stateMark(state, 'not run') : stateMark(state)
   if (!alert) {
+    const failure = failureOf(rule)
     const details = (
       <>
         <Chips labels={labels} />
         <code class="dim">{rule.query}</code>
-        {rule.lastError && <div class="bad rules-note">{rule.lastError}</div>}
+        {failure && <div class="bad rules-note">{failure}</div>}
       </>
     )
-    return { kind: rule.lastError ? 'whole' : undefined, cells: [shown, severityBadge(severity, false), link, details, '', '', ruleLinks(group, rule, rule.annotations)] }
+    return {
+      kind: failure ? 'whole' : undefined,
+      cells: [shown, severityBadge(severity, false), link, details, '', '', ruleLinks(group, rule, rule.annotations)],
+    }
   }
   return {
     kind: `whole rules-${severityTone(severity)}${state === 'firing' ? ' rules-firing' : ''}`,
@@ -150,7 +172,12 @@ function alertRow({ state, name, rule, group, severity, labels, alert, since, no
       link,
       <>
         {notes(alert.annotations)}
-        {notified && notified.muting !== 'firing' && <div>{mutingBadge(notified.muting)} <span class="dim">{notified.muting === 'muted' ? 'Some routes are muted.' : 'Nobody is notified.'}</span></div>}
+        {notified && notified.muting !== 'firing' && (
+          <div>
+            {mutingBadge(notified.muting)}{' '}
+            <span class="dim">{notified.muting === 'muted' ? 'Some routes are muted.' : 'Nobody is notified.'}</span>
+          </div>
+        )}
         <Chips labels={labels} />
       </>,
       <>
@@ -165,12 +192,22 @@ function alertRow({ state, name, rule, group, severity, labels, alert, since, no
       <>
         {ruleLinks(group, rule, alert.annotations)}
         {notified && (
-          <a href={hrefTo('notifications', { alert: notified.id })} title="Show who is notified, or acknowledge or silence it" class="rules-link">
+          <a
+            href={hrefTo('notifications', { alert: notified.id })}
+            title="Show who is notified, or acknowledge or silence it"
+            class="rules-link"
+          >
             Notifications
           </a>
         )}
         {alert.sentLabels && user.alertmanagerUrl && (
-          <a href={silenceURL(user.alertmanagerUrl, alert.sentLabels)} target="_blank" rel="noreferrer" title="Create a silence in Alertmanager" class="rules-link">
+          <a
+            href={silenceURL(user.alertmanagerUrl, alert.sentLabels)}
+            target="_blank"
+            rel="noreferrer"
+            title="Create a silence in Alertmanager"
+            class="rules-link"
+          >
             Silence
           </a>
         )}

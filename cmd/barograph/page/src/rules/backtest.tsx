@@ -1,18 +1,22 @@
 import { useEffect, useMemo, useState } from 'preact/hooks'
+import { isRepeat } from '../app/action'
 import { useAsk } from '../app/asked'
+import { Failure, Loaded } from '../app/parts'
 import { go, hrefTo, usePlace } from '../app/place'
 import { readSpan, showSpan } from '../app/time'
 import { may, user } from '../app/user'
 import { Editor } from '../query/editor'
 import { TimePicker } from '../time/picker'
 import type { Range } from '../time/times'
-import { Card, EmptyState, Loading } from '../ui/card'
+import { Card, EmptyState } from '../ui/card'
 import { Toggle } from '../ui/controls'
 import { Icon } from '../ui/icon'
-import { Badge, Meter } from '../ui/marks'
+import { Badge, Chips, Meter } from '../ui/marks'
 import './backtest.css'
 import { type Draft, readDraft, requestOf, ruleDraft, writeDraft } from './draft'
 import type { Group } from './groups'
+import { findLinked, type Linked } from './linked'
+import { backtestHref, backtestParams } from './links'
 import { Outcome } from './outcome'
 import { backtestPath, type Running, useBacktest } from './running'
 
@@ -20,23 +24,63 @@ const week = 7 * 86400e3
 
 /** Backtest shows when an expression or an alerting rule would have fired. */
 export function Backtest() {
-  const { params } = usePlace()
-  const [file, groupName, name, owner] = ['file', 'rule_group', 'rule_name', 'owner'].map((key) => params.get(key) ?? undefined)
-  const filter = { 'file[]': file, 'rule_group[]': groupName, 'rule_name[]': name, owner, type: 'alert', exclude_alerts: true }
-  const asked = useAsk<{ groups: Group[] }>(groupName ? 'api/v1/rules' : undefined, filter)
-  const group = asked.data?.groups.find((g) => g.name === groupName && g.file === file && (g.owner === owner || !!user.scope))
-  const rule = group?.rules[Number(params.get('rule_index'))]
+  const { page, params } = usePlace()
+  if (page !== 'backtest') return null // The parameters are already those of the next page.
   if (!may(backtestPath, 'POST')) return <p class="notice">You don’t have permission to run backtests.</p>
-  if (groupName && asked.loading) return <Loading />
   return (
     <div class="stack">
-      {asked.error && groupName && (
-        <p role="alert" class="notice bad">
-          {asked.error.message}
-        </p>
+      {params.has('alert') ? (
+        <OfAlert expr={params.get('expr') ?? ''} linkId={params.get('alert') ?? ''} />
+      ) : params.get('rule_group') ? (
+        <OfRule params={params} />
+      ) : (
+        <Trial params={params} base={ruleDraft()} />
       )}
-      <Trial params={params} base={ruleDraft(group, rule)} name={rule?.name} group={rule && group} />
     </div>
+  )
+}
+
+/** OfAlert leads from the graph of an alert to the backtest of its rule. If that is one of several, the user chooses. */
+function OfAlert({ expr, linkId }: { expr: string; linkId: string }) {
+  const asked = useAsk<{ groups: Group[] }>('api/v1/rules', { type: 'alert' })
+  const found = useMemo(() => asked.last && findLinked(asked.last.groups, expr, linkId), [asked.last, expr, linkId])
+  useEffect(() => {
+    if (!found || found.length > 1) return
+    const [only] = found
+    // Of a central rule, a user with a scope sees only the duration.
+    const settings = { expr, ...(!!only?.rule.duration && { for: showSpan(only.rule.duration * 1000) }) }
+    go('backtest', only && !only.group.central ? backtestParams(only.group, only.rule) : settings, true)
+  }, [found])
+  return <Loaded asked={asked}>{() => found && found.length > 1 && <Choice rules={found} />}</Loaded>
+}
+
+function Choice({ rules }: { rules: Linked[] }) {
+  return (
+    <Card title="Several rules have this expression">
+      {rules.map(({ group, rule }) => (
+        <p key={backtestHref(group, rule)}>
+          <a href={backtestHref(group, rule)}>{rule.name}</a> <span class="dim">in {group.name}</span>{' '}
+          {!!rule.duration && `for ${showSpan(rule.duration * 1000)} `}
+          <Chips labels={Object.entries(rule.labels)} />
+        </p>
+      ))}
+    </Card>
+  )
+}
+
+/** OfRule begins with the settings of an existing rule. If there is no such rule, the backtest's error says so. */
+function OfRule({ params }: { params: URLSearchParams }) {
+  const [file, groupName, name, owner] = ['file', 'rule_group', 'rule_name', 'owner'].map((key) => params.get(key) ?? undefined)
+  const filter = { 'file[]': file, 'rule_group[]': groupName, 'rule_name[]': name, owner, type: 'alert', exclude_alerts: true }
+  const asked = useAsk<{ groups: Group[] }>('api/v1/rules', filter)
+  return (
+    <Loaded asked={asked}>
+      {({ groups }) => {
+        const group = groups.find((g) => g.name === groupName && g.file === file && (g.owner === owner || !!user.scope))
+        const rule = group?.rules[Number(params.get('rule_index'))]
+        return <Trial params={params} base={ruleDraft(group, rule)} name={rule?.name} group={rule && group} />
+      }}
+    </Loaded>
   )
 }
 
@@ -110,7 +154,7 @@ function Trial({ params, base, name, group }: TrialProps) {
               onRun={(expr) => run({ ...draft, expr })}
               onStop={running.cancel}
             />
-            <button type="submit" class="main">
+            <button type="submit" class="main" onClick={(click) => isRepeat(click) && click.preventDefault()}>
               <Icon name="play" />
               Run
             </button>
@@ -155,13 +199,7 @@ function Trial({ params, base, name, group }: TrialProps) {
 
 /** Waiting stands in for a result. */
 function Waiting({ progress, error, cancelled, cancel }: Running & { cancel(): void }) {
-  if (error) {
-    return (
-      <p role="alert" class="notice bad">
-        {error}
-      </p>
-    )
-  }
+  if (error) return <Failure error={error} />
   return (
     <Card>
       {progress ? (

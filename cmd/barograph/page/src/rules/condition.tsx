@@ -1,13 +1,13 @@
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks'
 import { ask } from '../app/api'
-import { Remarks } from '../app/parts'
+import { Failure, Remarks } from '../app/parts'
 import { showSpan } from '../app/time'
 import { may } from '../app/user'
 import { Chart, type ChartLine } from '../chart/chart'
 import { nameOf, type Series, split } from '../query/answer'
 import { compared } from '../query/expression'
 import { inferUnit } from '../query/unit'
-import { Card, EmptyState, Loading } from '../ui/card'
+import { Card, Certainty, EmptyState, Loading } from '../ui/card'
 import { firingSpans, type Report } from './history'
 
 const path = 'api/v1/query_range'
@@ -67,7 +67,7 @@ export function Condition({ report, expr, global, onMargins, onShorten }: Props)
     first?: number
     cut?: boolean
     warnings?: string[]
-    error?: string
+    error?: Error
   }>({})
   useEffect(() => {
     if (!may(path)) return
@@ -82,11 +82,12 @@ export function Condition({ report, expr, global, onMargins, onShorten }: Props)
     set({})
     Promise.all([load(shown), load(limits.flatMap((l) => l.expr ?? []))]).then(
       ([series, bounds]) => {
+        if (control.signal.aborted) return
         const dashed = linesOf(bounds, report).map((l) => ({ ...l, name: `Threshold ${l.name}`, dash: [6, 4], fill: 0 }))
         const first = Math.min(...series.map((s) => s.values?.[0]?.[0] ?? Infinity))
         set({ lines: [...linesOf(series, report), ...dashed], first, cut: series.length > maxLines, warnings: [...missing] })
       },
-      (e: Error) => control.signal.aborted || set({ error: e.message }),
+      (error: Error) => control.signal.aborted || set({ error }),
     )
     return () => control.abort()
   }, [report, shown, global])
@@ -120,16 +121,15 @@ export function Condition({ report, expr, global, onMargins, onShorten }: Props)
   )
   return (
     <Card title="Expression" actions={actions}>
+      <Failure error={error} />
       <Remarks warnings={warnings} />
       <div class="backtest-graph" ref={host}>
-        {error ? (
-          <EmptyState icon="alert" title="The graph could not be loaded.">
-            {error}
-          </EmptyState>
-        ) : !lines ? (
-          <Loading />
+        {!lines ? (
+          !error && <Loading />
         ) : lines.length === 0 ? (
-          <EmptyState icon="graph" title="There is no data to draw in this range." />
+          <Certainty value={warnings?.length ? 'incomplete' : 'certain'}>
+            <EmptyState icon="graph" title="There is no data to draw in this range." />
+          </Certainty>
         ) : (
           <Chart
             label="Expression"

@@ -49,6 +49,12 @@ test('the rules of a group stay together, and groups with broken rules come firs
   expect(rows.map((r) => r.rule.name).join('')).toBe('dcba')
 })
 
+test('a rule whose template fails counts as failing, and its alert still fires', () => {
+  const groups = [group(rule('a', { state: 'firing', templateError: 'No such function', alerts: [alert('firing', '', {})] }))]
+  expect(alertRows(groups).rows.map((r) => r.state)).toEqual(['firing', 'err'])
+  expect(ruleRows(groups)).toMatchObject([{ state: 'err', text: expect.stringContaining('no such function') }])
+})
+
 test('the query of an alert begins before it', () => {
   const now = Date.UTC(2026, 11, 22)
   const range = (hours: number) => queryParams('up', now - hours * 3600e3, undefined, now)['g0.range_input']

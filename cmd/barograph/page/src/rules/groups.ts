@@ -1,6 +1,6 @@
 import type { Listed } from '../app/narrow'
 import { showSpan } from '../app/time'
-import { searchable, showLabels, type Labels } from '../app/words'
+import { type Labels, searchable, showLabels } from '../app/words'
 
 /** Group of rules, as the API has it. Durations are in seconds. */
 export interface Group {
@@ -36,6 +36,8 @@ export interface Rule {
   keepFiringFor?: number
   annotations?: Labels
   alerts?: Alert[] | null
+  /** Set if a template has failed for one of the alerts. That does not affect health. */
+  templateError?: string
 }
 
 export interface Alert {
@@ -47,8 +49,15 @@ export interface Alert {
   keepFiringSince?: string
   /** The labels that Alertmanager gets for a firing alert. */
   sentLabels?: Labels
+  /** Identifies the alert in a link to its graph. */
+  linkId?: string
   value: string
 }
+
+/** failureOf returns why a rule counts as failing, if it does. */
+export const failureOf = (rule: Rule): string | undefined => rule.lastError || rule.templateError
+
+const healthOf = (rule: Rule): Rule['health'] => (rule.templateError ? 'err' : rule.health)
 
 /** AlertRow is an alert, or an alerting rule that has none or can't be evaluated. */
 export interface AlertRow extends Listed {
@@ -87,13 +96,42 @@ export function alertRows(groups: Group[]): { rows: AlertRow[]; common: Labels }
       const key = [g.owner, g.file, g.name, i, ''].join('\n') // Keys of its alerts begin with it.
       const texts = [rule.name, rule.query, g.name, g.file, g.owner]
       for (const alert of rule.alerts ?? []) {
-        const labels = Object.entries(alert.labels).filter(([name]) => name !== 'alertname' && name !== 'severity' && !Object.hasOwn(common, name))
-        const text = searchable([...texts, alert.state, showLabels(alert.labels), alert.value, ...Object.values(alert.annotations)], alert.labels)
-        rows.push({ key: key + JSON.stringify(alert.labels), state: alert.state, name: rule.name, rule, group: g, severity: alert.labels.severity, labels, alert, since: Date.parse(alert.activeAt ?? '') || 0, text })
+        const labels = Object.entries(alert.labels).filter(
+          ([name]) => name !== 'alertname' && name !== 'severity' && !Object.hasOwn(common, name),
+        )
+        const text = searchable(
+          [...texts, alert.state, showLabels(alert.labels), alert.value, ...Object.values(alert.annotations)],
+          alert.labels,
+        )
+        rows.push({
+          key: key + JSON.stringify(alert.labels),
+          state: alert.state,
+          name: rule.name,
+          rule,
+          group: g,
+          severity: alert.labels.severity,
+          labels,
+          alert,
+          since: Date.parse(alert.activeAt ?? '') || 0,
+          text,
+        })
       }
-      if (rule.health !== 'err' && rule.alerts?.length) return
-      const state = rule.health === 'err' ? 'err' : rule.health === 'unknown' ? 'unknown' : 'inactive'
-      rows.push({ key, state, name: rule.name, rule, group: g, ...splitSeverity(rule.labels), since: 0, text: searchable([...texts, state, showLabels(rule.labels), rule.lastError, ...Object.values(rule.annotations ?? {})], { alertname: rule.name, ...rule.labels }) })
+      const health = healthOf(rule)
+      if (health !== 'err' && rule.alerts?.length) return
+      const state = health === 'ok' ? 'inactive' : health
+      rows.push({
+        key,
+        state,
+        name: rule.name,
+        rule,
+        group: g,
+        ...splitSeverity(rule.labels),
+        since: 0,
+        text: searchable([...texts, state, showLabels(rule.labels), failureOf(rule), ...Object.values(rule.annotations ?? {})], {
+          alertname: rule.name,
+          ...rule.labels,
+        }),
+      })
     })
   }
   const place = (r: AlertRow) => order.indexOf(r.state) * 3 + rank(r.severity)
@@ -111,7 +149,9 @@ export function splitSeverity(all: Labels): { severity?: string; labels: [string
 function commonLabels(sets: Labels[]): Labels {
   const [first, ...others] = sets
   if (!first || !others.length) return {}
-  return Object.fromEntries(Object.entries(first).filter(([name, value]) => name !== 'alertname' && name !== 'severity' && others.every((o) => o[name] === value)))
+  return Object.fromEntries(
+    Object.entries(first).filter(([name, value]) => name !== 'alertname' && name !== 'severity' && others.every((o) => o[name] === value)),
+  )
 }
 
 /** RuleRow is a rule with its group. Its state is the rule's health. */
@@ -121,7 +161,10 @@ export interface RuleRow extends Listed {
   group: Group
 }
 
-const urgency = (rule: Rule) => (rule.health === 'err' ? 0 : rule.state === 'firing' ? 1 : rule.state === 'pending' ? 2 : rule.health === 'unknown' ? 3 : 4)
+const urgency = (rule: Rule) =>
+  healthOf(rule) === 'err' ? 0 : rule.state === 'firing' ? 1 : rule.state === 'pending' ? 2 : rule.health === 'unknown' ? 3 : 4
+
+const urgencyOfFirst = ([first]: RuleRow[]) => (first ? urgency(first.rule) : 0)
 
 /** ruleRows lists rules group by group. Failing rules come first, then firing and pending ones, and so do the groups that have them. */
 export function ruleRows(groups: Group[]): RuleRow[] {
@@ -131,22 +174,38 @@ export function ruleRows(groups: Group[]): RuleRow[] {
         key: [group.owner, group.file, group.name, i].join('\n'),
         rule,
         group,
-        state: rule.health,
-        text: searchable([rule.name, rule.query, group.name, group.file, group.node, group.owner, group.global ? 'global' : '', rule.lastError, rule.warning, ruleState(rule), settings(rule)], rule.labels, { node: group.node ?? '', group: group.name, file: group.file, ...(group.owner && { owner: group.owner }) }),
+        state: healthOf(rule),
+        text: searchable(
+          [
+            rule.name,
+            rule.query,
+            group.name,
+            group.file,
+            group.node,
+            group.owner,
+            group.global ? 'global' : '',
+            failureOf(rule),
+            rule.warning,
+            ruleState(rule),
+            settings(rule),
+          ],
+          rule.labels,
+          { node: group.node ?? '', group: group.name, file: group.file, ...(group.owner && { owner: group.owner }) },
+        ),
       }))
       .sort((a, b) => urgency(a.rule) - urgency(b.rule)),
   )
   return lists
     .filter((rows) => rows.length)
-    .sort((a, b) => urgency(a[0]!.rule) - urgency(b[0]!.rule))
+    .sort((a, b) => urgencyOfFirst(a) - urgencyOfFirst(b))
     .flat()
 }
 
 /** settings are what a rule has besides its expression: for how long that must hold, labels and annotations. */
 export function settings(rule: Rule): string {
   return [
-    rule.duration && 'for ' + showSpan(rule.duration * 1000),
-    rule.keepFiringFor && 'keep_firing_for ' + showSpan(rule.keepFiringFor * 1000),
+    rule.duration && `for ${showSpan(rule.duration * 1000)}`,
+    rule.keepFiringFor && `keep_firing_for ${showSpan(rule.keepFiringFor * 1000)}`,
     showLabels(rule.labels),
     showLabels(rule.annotations ?? {}),
   ]
@@ -156,7 +215,7 @@ export function settings(rule: Rule): string {
 
 /** ruleState is what the page says of a rule. */
 export function ruleState(rule: Rule): string {
-  if (rule.health === 'err') return 'failing'
+  if (healthOf(rule) === 'err') return 'failing'
   if (rule.health === 'unknown') return 'not run'
   if (rule.type !== 'alerting') return 'recording'
   return rule.state === 'firing' || rule.state === 'pending' ? rule.state : 'inactive'
@@ -169,7 +228,6 @@ const ranges: [string, number][] = [
   ['12h', 12],
   ['1d', 24],
   ['2d', 48],
-  ['1w', 168],
 ]
 
 /** allRegions makes the query page read what a global rule reads. */
@@ -178,5 +236,10 @@ export const allRegions = { 'g0.region': 'all' }
 /** queryParams lead to the query page. What began at a time is seen from before that on, if it is not older than a week. */
 export function queryParams(expr: string, since = 0, group?: Pick<Group, 'global'>, now = Date.now()): Record<string, string> {
   const hours = since ? (1.5 * (now - since)) / 3600e3 : 0
-  return { 'g0.expr': expr, 'g0.tab': '0', 'g0.range_input': (ranges.find(([, h]) => h >= hours) ?? ranges.at(-1)!)[0], ...(group?.global && allRegions) }
+  return {
+    'g0.expr': expr,
+    'g0.tab': '0',
+    'g0.range_input': ranges.find(([, h]) => h >= hours)?.[0] ?? '1w',
+    ...(group?.global && allRegions),
+  }
 }

@@ -28,14 +28,17 @@ function ruleIndex(group: Group, rule: Rule): number {
   return namesakes.get(rule) ?? 0
 }
 
-/** backtestHref leads to the backtest of an alerting rule. */
-export function backtestHref(group: Group, rule: Rule): string {
+/** backtestParams are the parameters that name an alerting rule on the page Backtest. */
+export function backtestParams(group: Group, rule: Rule): URLSearchParams {
   const params = new URLSearchParams({ file: group.file, rule_group: group.name, rule_name: rule.name })
   const index = ruleIndex(group, rule)
   if (index > 0) params.set('rule_index', String(index))
   if (group.owner) params.set('owner', group.owner)
-  return hrefTo('backtest', params)
+  return params
 }
+
+/** backtestHref leads to the backtest of an alerting rule. */
+export const backtestHref = (group: Group, rule: Rule): string => hrefTo('backtest', backtestParams(group, rule))
 
 /** isLink reports whether an annotation is a URL. That of a rule may be a template instead. */
 export const isLink = (text: string) => /^https?:\/\/\S+$/i.test(text) && !text.includes('{{')

@@ -6,7 +6,7 @@ import { hrefTo } from '../app/place'
 import { type Column, type Row, Rows } from '../app/rows'
 import { useSetting, utc } from '../app/settings'
 import { showSpan, showTime } from '../app/time'
-import { Card, EmptyState, Stat } from '../ui/card'
+import { Card, Certainty, EmptyState, Stat } from '../ui/card'
 import { Condition, type Margins } from './condition'
 import { allRegions } from './groups'
 import { digest, type Episode, type Report, type Span } from './history'
@@ -77,9 +77,11 @@ export function Outcome({ answer, expr, global, onShorten }: OutcomeProps) {
       <Condition report={report} expr={expr} global={global} onMargins={setMargins} onShorten={onShorten} />
       {all.lanes.length === 0 ? (
         <Card>
-          <EmptyState icon={failure ? 'alert' : 'check'} title="This alert would not have fired.">
-            The expression returned no series in {evaluated}. If you expected some, <a href={graph(report)}>look at its graph</a>.
-          </EmptyState>
+          <Certainty value={failure || answer.warnings.length ? 'incomplete' : 'certain'}>
+            <EmptyState icon="check" title="This alert would not have fired.">
+              The expression returned no series in {evaluated}. If you expected some, <a href={graph(report)}>look at its graph</a>.
+            </EmptyState>
+          </Certainty>
         </Card>
       ) : (
         <>

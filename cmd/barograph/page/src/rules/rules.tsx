@@ -1,13 +1,14 @@
-import { useCallback, useMemo, useState } from 'preact/hooks'
+import { useMemo } from 'preact/hooks'
 import { useAsk } from '../app/asked'
-import { Narrow, NoMatch, sameText, type State } from '../app/narrow'
+import { changeLink, Narrow, NoMatch, type State, sameText } from '../app/narrow'
 import { Loaded } from '../app/parts'
-import { hrefTo } from '../app/place'
-import { Rows, type Column, type Row } from '../app/rows'
+import { hrefTo, usePlace } from '../app/place'
+import { type Column, type Row, Rows } from '../app/rows'
 import { ago, showSpan } from '../app/time'
+import { user } from '../app/user'
 import { Card, EmptyState } from '../ui/card'
 import { Badge, Chips } from '../ui/marks'
-import { queryParams, ruleRows, ruleState, splitSeverity, type Group, type Rule, type RuleRow } from './groups'
+import { failureOf, type Group, queryParams, type Rule, type RuleRow, ruleRows, ruleState, splitSeverity } from './groups'
 import { nameWidth, ruleLinks, severityBadge, stateMark } from './marks'
 
 const states: State[] = [
@@ -29,7 +30,7 @@ const columnsFor = (name: string): Column[] => [
 /** Rules lists all rules by group, failing ones first. */
 export function Rules() {
   const asked = useAsk<{ groups: Group[] }>('api/v1/rules', { exclude_alerts: true, check_selectors: true }, 15e3)
-  const rows = useMemo(() => ruleRows(asked.data?.groups ?? []), [asked.data])
+  const rows = useMemo(() => ruleRows(asked.last?.groups ?? []), [asked.last])
   const width = useMemo(() => nameWidth(rows.map((r) => r.rule.name)), [rows])
   const columns = useMemo(() => columnsFor(width), [width])
   return (
@@ -41,7 +42,7 @@ export function Rules() {
           </Narrow>
         ) : (
           <Card>
-            <EmptyState icon="bell" title="There are no rules.">
+            <EmptyState icon="bell" title={user.scope ? 'You have no rules of your own.' : 'There are no rules.'}>
               Load a rule file with <code>barograph rules load</code>, or list it under <code>rule_files</code>.
             </EmptyState>
           </Card>
@@ -63,23 +64,31 @@ const same = (a: Shown, b: Shown) => sameText(a, b) && a.first === b.first && a.
 const few = 5
 
 function List({ found, columns }: { found: RuleRow[]; columns: Column[] }) {
-  const [chosen, choose] = useState(new Map<string, boolean>())
+  const { params } = usePlace()
+  const [opened, closed] = [params.getAll('open'), params.getAll('closed')]
   const items = useMemo(
     () =>
       found.map((r, i): Shown => {
         const first = r.group !== found[i - 1]?.group
-        const open = chosen.get(r.key) ?? found.length <= few
+        const open = opened.includes(r.key) || (found.length <= few && !closed.includes(r.key))
         return first || open ? { ...r, first, open } : r
       }),
-    [found, chosen],
+    [found, JSON.stringify([opened, closed])],
   )
-  const row = useCallback((r: Shown) => ruleRow(r, () => choose((all) => new Map(all).set(r.key, !r.open))), [])
-  return <Rows label="Rules" columns={columns} items={items} keyOf={(r) => r.key} same={same} row={row} />
+  return <Rows label="Rules" columns={columns} items={items} keyOf={(r) => r.key} same={same} row={ruleRow} />
 }
 
-function ruleRow({ rule, group, first, open }: Shown, toggle: () => void): Row {
+/** setOpen records in the URL that the details of a rule are shown, or hidden. */
+function setOpen(key: string, open: boolean) {
+  const params = new URLSearchParams(location.search)
+  const keys = (name: string, add: boolean) => [...params.getAll(name).filter((other) => other !== key), ...(add ? [key] : [])]
+  changeLink({ open: keys('open', open), closed: keys('closed', !open) })
+}
+
+function ruleRow({ key, rule, group, first, open }: Shown): Row {
   const state = ruleState(rule)
-  const note = rule.lastError || rule.warning
+  const failure = failureOf(rule)
+  const note = failure || rule.warning
   const { severity, labels } = splitSeverity(rule.labels)
   const recorded = () => (state === 'failing' ? queryParams(rule.query, 0, group) : queryParams(rule.name))
   return {
@@ -87,17 +96,27 @@ function ruleRow({ rule, group, first, open }: Shown, toggle: () => void): Row {
     above: first ? heading(group) : undefined,
     cells: [
       <>
-        <button type="button" class="rules-toggle" aria-label={`Details of ${rule.name}`} aria-expanded={!!open} onClick={toggle} />
+        <button
+          type="button"
+          class="rules-toggle"
+          aria-label={`Details of ${rule.name}`}
+          aria-expanded={!!open}
+          onClick={() => setOpen(key, !open)}
+        />
         {stateMark(state === 'not run' ? 'unknown' : state, state)}
       </>,
       <a href={rule.type === 'alerting' ? hrefTo('alerts', { search: rule.name }) : hrefTo('query', recorded())} class="rules-name">
         {rule.name}
       </a>,
       <>
-        <a href={hrefTo('query', queryParams(rule.query, 0, group))} title={open ? 'Show the graph' : rule.query} class="rules-expression">
+        <a
+          href={hrefTo('query', { ...queryParams(rule.query, 0, group), ...(rule.type === 'alerting' && { 'g0.alert': '1' }) })}
+          title={open ? 'Show the graph' : rule.query}
+          class="rules-expression"
+        >
           {rule.query}
         </a>
-        {note && <div class={rule.lastError ? 'rules-note bad' : 'rules-note warn'}> {note}</div>}
+        {note && <div class={failure ? 'rules-note bad' : 'rules-note warn'}> {note}</div>}
         {open && details(rule)}
       </>,
       rule.duration ? showSpan(rule.duration * 1000) : '',
@@ -114,18 +133,12 @@ function ruleRow({ rule, group, first, open }: Shown, toggle: () => void): Row {
 function details(rule: Rule) {
   const all = Object.entries(rule.annotations ?? {})
   if (rule.keepFiringFor) all.unshift(['keep_firing_for', showSpan(rule.keepFiringFor * 1000)])
-  return (
-    all.length > 0 && (
-      <dl class="rules-details">
-        {all.flatMap(([name, text]) => [<dt>{name}</dt>, <dd>{text.trim()}</dd>])}
-      </dl>
-    )
-  )
+  return all.length > 0 && <dl class="rules-details">{all.flatMap(([name, text]) => [<dt>{name}</dt>, <dd>{text.trim()}</dd>])}</dl>
 }
 
 function heading(group: Group) {
   const ran = Date.parse(group.lastEvaluation)
-  const failing = group.rules.filter((r) => r.health === 'err').length
+  const failing = group.rules.filter((r) => ruleState(r) === 'failing').length
   const warned = group.rules.filter((r) => r.warning).length
   const facts = [
     group.rules.length === 1 ? '1 rule' : `${group.rules.length} rules`,
@@ -154,7 +167,7 @@ function heading(group: Group) {
 /** took is a duration in seconds, with two digits. */
 export function took(seconds: number): string {
   if (seconds >= 10) return showSpan(Math.round(seconds) * 1000, 2)
-  if (seconds >= 1) return seconds.toPrecision(2) + ' s'
+  if (seconds >= 1) return `${seconds.toPrecision(2)} s`
   const ms = seconds * 1000
-  return ms < 0.1 ? '<0.1 ms' : ms.toFixed(ms < 10 ? 1 : 0) + ' ms'
+  return ms < 0.1 ? '<0.1 ms' : `${ms.toFixed(ms < 10 ? 1 : 0)} ms`
 }

@@ -1,4 +1,6 @@
 import { useState } from 'preact/hooks'
+import { changeLink } from '../app/narrow'
+import { usePlace } from '../app/place'
 import { utc } from '../app/settings'
 import { showSpan, showTime } from '../app/time'
 import { Card } from '../ui/card'
@@ -34,7 +36,8 @@ function tickName(t: number): string {
 
 /** Timeline shows when each alert was pending and firing. */
 export function Timeline({ report, lanes, common, note, margins, graph }: Props) {
-  const [shown, show] = useState(firstLanes)
+  const shown = Math.max(firstLanes, Number(usePlace().params.get('lanes')) || 0)
+  const show = (count: number) => changeLink({ lanes: [String(count)] })
   const marks = ticks(report, 8, zoneOffset).map((t) => ({ t, share: (t - report.start) / (report.end - report.start || 1) }))
   const track = { range: report, grid: marks.map((m) => `M${m.share * units} 0v20`).join(''), graph }
   const legend = (
