@@ -66,7 +66,7 @@ func TestOpenAPI(t *testing.T) {
 	described := operations(model)
 	for _, route := range r.node.handler.Load().routes {
 		p := asDescribed(route.pattern)
-		if strings.HasPrefix(p, "OPTIONS ") || strings.Contains(p, " /debug/pprof/") || isPage(p) {
+		if strings.HasPrefix(p, "OPTIONS ") || strings.Contains(p, " /debug/pprof/") || isPage(route.pattern) {
 			continue
 		}
 		require.Contains(t, described, p, "describe the route in openapi.yaml")
