@@ -126,6 +126,12 @@ function Idle({ label }: { label: string }) {
 
 const outOf = (total: number, noun: string) => (total > 0 ? `of ${plural(total, noun)}` : `no ${noun}s yet`)
 
+/** Count shows a number. An incomplete answer has 0 for what could not be counted. */
+function Count({ n }: { n?: number }) {
+  const incomplete = useContext(Certainty) === 'incomplete'
+  return <>{n === undefined || (incomplete && n === 0) ? unknown : count(n)}</>
+}
+
 /** Detail explains a count, unless the answer may lack some of what is counted. */
 const Detail = ({ text }: { text: string }) => <>{useContext(Certainty) === 'incomplete' ? 'may be incomplete' : text}</>
 
@@ -136,8 +142,8 @@ function Alerts({ figures }: { figures?: Figures }) {
   const [worst] = alerts ? severities(alerts) : []
   const details = alerts && (showSeverities(alerts) || (alerts.pending > 0 && `${count(alerts.pending)} pending`))
   return (
-    <Stat label={label} value={alerts ? count(alerts.firing) : unknown} tone={worst && severityTone(worst[0])} href={hrefTo('alerts')}>
-      <Detail text={details || (!figures ? blank : figures.rules.rules > 0 ? 'none pending' : 'no rules yet')} />
+    <Stat label={label} value={<Count n={alerts?.firing} />} tone={worst && severityTone(worst[0])} href={hrefTo('alerts')}>
+      <Detail text={details || (!figures ? blank : figures.rules.rules > 0 || user.scope ? 'none pending' : 'no rules yet')} />
     </Stat>
   )
 }
@@ -146,12 +152,7 @@ function Targets({ figures }: { figures?: Figures }) {
   if (user.site?.standby) return <Idle label="Failing targets" />
   const targets = figures?.targets
   return (
-    <Stat
-      label="Failing targets"
-      value={targets ? count(targets.down) : unknown}
-      tone={targets?.down ? 'bad' : undefined}
-      href={hrefTo('targets')}
-    >
+    <Stat label="Failing targets" value={<Count n={targets?.down} />} tone={targets?.down ? 'bad' : undefined} href={hrefTo('targets')}>
       <Detail text={targets ? outOf(targets.up + targets.down + targets.unknown, 'target') : blank} />
     </Stat>
   )
@@ -160,13 +161,8 @@ function Targets({ figures }: { figures?: Figures }) {
 function Rules({ figures }: { figures?: Figures }) {
   const rules = figures?.rules
   return (
-    <Stat
-      label="Failing rules"
-      value={rules ? count(rules.failing) : unknown}
-      tone={rules?.failing ? 'bad' : undefined}
-      href={hrefTo('rules')}
-    >
-      <Detail text={rules ? outOf(rules.rules, 'rule') : blank} />
+    <Stat label="Failing rules" value={<Count n={rules?.failing} />} tone={rules?.failing ? 'bad' : undefined} href={hrefTo('rules')}>
+      <Detail text={!rules ? blank : user.scope && !rules.rules ? 'none of your own' : outOf(rules.rules, 'rule')} />
     </Stat>
   )
 }

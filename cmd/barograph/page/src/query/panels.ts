@@ -32,6 +32,8 @@ export interface Panel {
   live: boolean
   /** The link is that of an alert. */
   alert: boolean
+  /** The linkId of that alert, if the link names one. */
+  alertId?: string
 }
 
 export const hour = 3600e3
@@ -77,7 +79,8 @@ export function readPanels(params: URLSearchParams): Panel[] {
     p.sort = get('sort') || undefined
     p.live = get('live') === '1'
     // Rules and Alertmanager link to the table of an expression, and say nothing else.
-    p.alert = get('alert') === '1' || (get('tab') === '1' && !get('range_input'))
+    p.alert = !!get('alert') || (get('tab') === '1' && !get('range_input'))
+    if (!['', '1'].includes(get('alert'))) p.alertId = get('alert')
     panels.push(p)
   }
   return panels
@@ -117,7 +120,7 @@ export function writePanels(panels: Panel[]): URLSearchParams {
     for (const series of p.hide ?? []) params.append(`g${i}.hide`, series)
     set('sort', p.sort)
     set('live', p.live && '1')
-    set('alert', p.alert && '1')
+    set('alert', p.alert && (p.alertId ?? '1'))
   })
   return params
 }
