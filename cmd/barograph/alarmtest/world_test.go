@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/value"
 	"github.com/prometheus/prometheus/promql"
@@ -155,7 +156,7 @@ func (s *store) scrape(m metric, job, target string) promql.Series {
 func (s *store) recorded(rule query) (all []promql.Series) {
 	const from = onset - 2*time.Hour
 	for _, result := range s.rangeQuery(rule.expr, from, end) {
-		series := promql.Series{Metric: labels.NewBuilder(result.Metric).Set(labels.MetricName, rule.record).Labels()}
+		series := promql.Series{Metric: labels.NewBuilder(result.Metric).Set(model.MetricNameLabel, rule.record).Labels()}
 		for i, p := range result.Floats {
 			series.Floats = append(series.Floats, p)
 			if next := p.T + step.Milliseconds(); i+1 == len(result.Floats) || result.Floats[i+1].T != next {
@@ -168,7 +169,7 @@ func (s *store) recorded(rule query) (all []promql.Series) {
 }
 
 func (s *store) selectSeries(_ bool, hints *promstorage.SelectHints, matchers ...*labels.Matcher) promstorage.SeriesSet {
-	name := matchers[slices.IndexFunc(matchers, func(m *labels.Matcher) bool { return m.Name == labels.MetricName })].Value
+	name := matchers[slices.IndexFunc(matchers, func(m *labels.Matcher) bool { return m.Name == model.MetricNameLabel })].Value
 	set := &seriesSet{}
 	for _, series := range s.named(name) {
 		if !slices.ContainsFunc(matchers, func(m *labels.Matcher) bool { return !m.Matches(series.Metric.Get(m.Name)) }) {
