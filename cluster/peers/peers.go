@@ -2,6 +2,7 @@ package peers
 
 import (
 	"context"
+	"errors"
 
 	"github.com/barograph-db/barograph/cluster/gossip"
 	"github.com/barograph-db/barograph/cluster/placement"
@@ -75,4 +76,15 @@ func Name(p Peers, id placement.NodeID) string {
 func IsLeader(p Peers) bool {
 	leader, ok := p.Leader()
 	return ok && leader == p.Self()
+}
+
+// errNoLeader is the warning for those who read replicated state while it cannot change. It names no nodes, so any user may see it.
+var errNoLeader = errors.New("this node knows no Raft leader, so rules and alerts may be outdated, and silences cannot be changed")
+
+// CheckLeader returns an error unless this node knows a leader.
+func CheckLeader(p Peers) error {
+	if _, known := p.Leader(); !known {
+		return errNoLeader
+	}
+	return nil
 }

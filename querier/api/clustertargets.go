@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -58,6 +59,9 @@ func (c *ClusterTargets) Active(ctx context.Context, discovered bool) ([]Target,
 	ctx, cancel := context.WithTimeout(ctx, targetsTimeout)
 	defer cancel()
 	remote, err := peers.GatherList[Target](ctx, c.peers, targetsMethod, targetsRequest{Undiscovered: !discovered})
+	if !c.peers.IsMajority(c.peers.Alive) {
+		err = errors.Join(err, errors.New("most nodes are down, so their targets may be missing"))
+	}
 	if len(remote) == 0 {
 		return c.local.Known(discovered), err
 	}

@@ -56,6 +56,8 @@ type Options struct {
 	Targets       Targets
 	Rules         Rules
 	Alertmanagers func() (active, dropped []string)
+	// RulesStopped returns an error while no rules are evaluated, so that their states are outdated. It may be nil.
+	RulesStopped func() error
 	// SentLabels returns a function that gives the labels of an alert as Alertmanager gets them, or none if the alert is dropped.
 	// It is called once per request, and may be nil.
 	SentLabels func() func(labels.Labels) labels.Labels

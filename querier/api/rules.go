@@ -146,7 +146,19 @@ func (a *API) alerts(r request) (response, error) {
 			}
 		}
 	}
-	return response{data: map[string][]Alert{"alerts": label(active)}}, nil
+	return a.rulesResponse(map[string][]Alert{"alerts": label(active)}), nil
+}
+
+// rulesResponse returns the states of rules or alerts, with a warning if they are outdated.
+func (a *API) rulesResponse(data any) response {
+	ans := response{data: data}
+	if a.opts.RulesStopped == nil {
+		return ans
+	}
+	if err := a.opts.RulesStopped(); err != nil {
+		ans.warnings.Add(err)
+	}
+	return ans
 }
 
 // ruleFilter selects rules.
@@ -286,10 +298,10 @@ func (a *API) rules(r request) (response, error) {
 			}
 		}
 	}
-	ans := response{data: struct {
+	ans := a.rulesResponse(struct {
 		Groups []RuleGroup `json:"groups"`
 		Next   string      `json:"groupNextToken,omitempty"`
-	}{groups, next}}
+	}{groups, next})
 	if check && len(groups) > 0 && (a.opts.Ready == nil || a.opts.Ready()) {
 		if err := a.checkSelectors(r.Context(), groups, all); err != nil { // The rules matter most when queries fail.
 			ans.warnings.Add(fmt.Errorf("could not check the selectors: %w", err))

@@ -10,12 +10,14 @@ import (
 	"net/http"
 	"net/url"
 	"regexp"
+	"slices"
 	"strconv"
 	"time"
 
 	"github.com/prometheus/alertmanager/matcher/compat"
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/ruler"
 	"github.com/barograph-db/barograph/ruler/alertmanager/state"
 	"github.com/barograph-db/barograph/storage/scope"
@@ -84,6 +86,14 @@ func (a *Alertmanager) Routes() (routes []ruler.Route) {
 	return routes
 }
 
+// warningHeader has the warning of a response, for which Alertmanager's API has no field.
+const warningHeader = "Barograph-Warning"
+
+// currentStateRoutes get a warning while the state cannot change.
+var currentStateRoutes = []string{
+	"GET /api/v2/alerts", "GET /api/v2/alerts/groups", "GET /api/v2/history", "GET /api/v2/silences", "GET /api/v2/silences/preview",
+}
+
 // handler sends the result of a function as JSON. Errors are JSON strings, which is what Alertmanager's clients expect.
 func (a *Alertmanager) handler(serve func(*request) (any, error)) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, hr *http.Request) {
@@ -105,6 +115,9 @@ func (a *Alertmanager) handler(serve func(*request) (any, error)) http.Handler {
 		}
 		w.Header().Set("Content-Type", "application/json")
 		w.Header().Set("Cache-Control", "no-store")
+		if stopped := peers.CheckLeader(a.cluster.Peers); stopped != nil && slices.Contains(currentStateRoutes, hr.Pattern) {
+			w.Header().Set(warningHeader, stopped.Error())
+		}
 		if err != nil {
 			status := http.StatusServiceUnavailable
 			if known, ok := errors.AsType[*apiError](err); ok {

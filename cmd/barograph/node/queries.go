@@ -9,6 +9,7 @@ import (
 	"github.com/oklog/ulid/v2"
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/gctuner"
 	"github.com/barograph-db/barograph/querier"
@@ -82,6 +83,7 @@ func (s *stack) apiOptions() api.Options {
 		Targets:        s.allTargets,
 		ExternalLabels: func() labels.Labels { return s.file.Load().ExternalLabels() },
 		Rules:          s.ruleGroups,
+		RulesStopped:   func() error { return peers.CheckLeader(s.peers) },
 		Alertmanagers:  s.notifier.Alertmanagers,
 		SentLabels:     s.sentLabels,
 		Running:        running.Running,

@@ -19,8 +19,6 @@ import (
 
 // inPushCluster runs a test with three nodes, once a job with the target label env="prod" has scraped the push port.
 func inPushCluster(t *testing.T, test func(*testing.T, *pushSimulation)) {
-	testenv.Slow(t)
-	testenv.NoRace(t)
 	bubble.Test(t, func(t *testing.T) {
 		const plainSeed = 3 // All nodes have the same clock and protocol.
 		m := newPushSimulation(t, plainSeed)
@@ -43,6 +41,8 @@ func (m *pushSimulation) current(query string) string {
 
 // Relabeling merges the series of groups with different owners. The newest push is repeated until the last group is deleted.
 func TestPushedGroupsAreMergedInACluster(t *testing.T) {
+	testenv.Slow(t)
+	testenv.NoRace(t)
 	inPushCluster(t, func(t *testing.T, m *pushSimulation) {
 		m.editConfig(func(text string) string {
 			return strings.Replace(text, "action: drop}", "action: drop}, {regex: g, action: labeldrop}", 1)
@@ -72,6 +72,8 @@ func TestPushedGroupsAreMergedInACluster(t *testing.T) {
 
 // Idle groups lose the labels of a job that was removed while all nodes were stopped, but not those of a job without targets.
 func TestPushJobIsRemovedWhileAClusterIsStopped(t *testing.T) {
+	testenv.Slow(t)
+	testenv.NoRace(t)
 	inPushCluster(t, func(t *testing.T, m *pushSimulation) {
 		m.eachGroup("idle", func(group string) { m.put(m.nodes[0], group, 1) })
 		restartWith := func(jobName string) {

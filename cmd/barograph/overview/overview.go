@@ -121,6 +121,9 @@ func (o *Overview) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	warn("the active series could not be counted", seriesErr)
 	warn("the target counts are incomplete", targetsErr)
 	warn("the rules and alerts could not be counted", rulesErr)
+	if err := peers.CheckLeader(o.opts.Peers); err != nil {
+		warnings = append(warnings, err.Error())
+	}
 	envelope.Respond(w, f, warnings...)
 }
 

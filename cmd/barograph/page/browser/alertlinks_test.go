@@ -214,7 +214,7 @@ func (a alertLinks) scopedUsers(t *testing.T) {
 	w.clickText(".rows a", "Notifications")
 	w.until("location.search.startsWith('?alert=') && /TeamDisk[^]*known/.test(document.querySelector('main').innerText)")
 	w.open(a.root + "/")
-	w.shows("of 1 rule")
+	w.shows("of your 1 rule")
 
 	w.open(a.graphOf("web-10"))
 	w.shows("not among the active alerts that you may see")
@@ -294,8 +294,10 @@ func (a alertLinks) resolved(t *testing.T) {
 	eventually(t, patience, "web-10's alert has resolved", func() bool {
 		w.open(a.graphOf("web-10"))
 		w.until("document.querySelector('.query-alert')")
-		return strings.Contains(w.eval("document.querySelector('.query-alert').innerText"), "not active any more")
+		return strings.Contains(w.eval("document.querySelector('.query-alert').innerText"), "has resolved")
 	})
 	w.shows("DiskFull is firing for 1 other series.")
-	require.NotRegexp(t, "pay-1|Runbook|query-since", w.eval("document.querySelector('.query-alert').innerHTML"))
+	line := w.eval("document.querySelector('.query-alert').innerHTML")
+	require.NotRegexp(t, "pay-1|query-since", line)
+	require.Regexp(t, `notifications\?alert=.*web-10.*Runbook`, line)
 }

@@ -50,9 +50,9 @@ func TestPushedGroups(t *testing.T) {
 	w.until("!document.body.innerText.includes('Deleted the group')")
 }
 
-func TestPushedGroupsWithoutQuorum(t *testing.T) {
+func TestPagesWithoutQuorum(t *testing.T) {
 	t.Parallel()
-	nodes := newCluster(t, 3, "")
+	nodes := newCluster(t, 3, "", alertmanagerFlag(t))
 	for _, job := range []string{"a", "b", "c", "d"} {
 		eventually(t, patience, "a push is accepted", func() bool { return nodes[0].push(job, "x 1\n") == http.StatusOK })
 	}
@@ -69,12 +69,20 @@ func TestPushedGroupsWithoutQuorum(t *testing.T) {
 		require.Contains(t, w.mainText(), "some pushed groups may be missing")
 		return strings.Contains(w.mainText(), "most nodes are down")
 	})
+
+	w.open(nodes[0].url + "/targets")
+	w.shows("their targets may be missing")
+	for _, path := range []string{"/overview", "/alerts", "/rules", "/notifications", "/silences"} {
+		w.open(nodes[0].url + path)
+		w.shows("rules and alerts may be outdated")
+		w.claimsNothing(path + " without a leader")
+	}
 	w.forgive() // Requests have failed.
 }
 
 func TestStatusPages(t *testing.T) {
 	t.Parallel()
-	n := notifyingNode(t)
+	n := newNode(t, "", alertmanagerFlag(t))
 	w := newTab(t, desk)
 	w.open(n.url + "/status")
 	w.shows("The built-in Alertmanager")

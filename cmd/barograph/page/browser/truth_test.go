@@ -35,7 +35,7 @@ var viewsWithRequests = map[string]string{
 // viewsWithoutRepeats send their requests only when the user asks.
 var viewsWithoutRepeats = []string{"/query", "/explore", "/tsdb-status", "/routing", "/backtest", "/flags"}
 
-// viewsWithoutWarnings use Alertmanager's API, which has none, or show what a node knows completely.
+// viewsWithoutWarnings use Alertmanager's API, which has them in a header, or show what a node knows completely.
 var viewsWithoutWarnings = []string{"/notifications", "/silences", "/routing", "/backtest", "/cluster", "/status", "/config", "/flags"}
 
 func (w *tab) mainText() string {
@@ -78,19 +78,17 @@ func (n *node) push(group, body string) (status int) {
 	return resp.StatusCode
 }
 
-// notifyingNode returns a node that has every page.
-func notifyingNode(t *testing.T) *node {
-	routes := filepath.Join(t.TempDir(), "alertmanager.yml")
-	const text = "{route: {receiver: rest, routes: [{matchers: [team=a], receiver: apples}, {matchers: [team=b], receiver: pears}]}, " +
-		"receivers: [{name: rest}, {name: apples}, {name: pears}]}"
-	require.NoError(t, os.WriteFile(routes, []byte(text), 0o600))
-	return newNode(t, "", "--alertmanager.config.file="+routes)
+// alertmanagerFlag turns on the built-in Alertmanager, with which a node has every page.
+func alertmanagerFlag(t *testing.T) string {
+	file := filepath.Join(t.TempDir(), "alertmanager.yml")
+	require.NoError(t, os.WriteFile(file, []byte("{route: {receiver: all}, receivers: [{name: all}]}"), 0o600))
+	return "--alertmanager.config.file=" + file
 }
 
 // No page states anything that its requests do not support. The node is empty, so each page has something to claim wrongly.
 func TestEveryPageUnderFaults(t *testing.T) {
 	t.Parallel()
-	n := notifyingNode(t)
+	n := newNode(t, "", alertmanagerFlag(t))
 	first := newTab(t, desk)
 	first.open(n.url + "/")
 

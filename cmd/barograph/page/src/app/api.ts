@@ -123,7 +123,10 @@ function decode<T>(address: string, response: Response, text: string): Answer<T>
   }
 
   // Alertmanager's API has no envelope.
-  if (address.startsWith('api/v2/')) body = response.ok ? { data: body as T } : { error: typeof body === 'string' ? body : body.error }
+  if (address.startsWith('api/v2/')) {
+    const warning = response.headers.get('Barograph-Warning')
+    body = response.ok ? { data: body as T, warnings: warning ? [warning] : [] } : { error: typeof body === 'string' ? body : body.error }
+  }
 
   if (!response.ok || body.status === 'error') throw refusal(body.errorType ?? '', body.error ?? bareStatus, response.status)
   return { data: body.data as T, warnings: body.warnings ?? [], infos: body.infos ?? [] }

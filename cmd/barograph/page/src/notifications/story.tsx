@@ -168,9 +168,9 @@ function Details({ alert, firing }: { alert: Firing; firing: Known }) {
 function Annotation({ name, text }: { name: string; text: string }) {
   return (
     <>
-      <dt>{isLink(text) ? linkName(name) : name}</dt>
+      <dt>{isLink(name, text) ? linkName(name) : name}</dt>
       <dd>
-        {isLink(text) ? (
+        {isLink(name, text) ? (
           <a href={text} target="_blank" rel="noreferrer">
             {text}
           </a>

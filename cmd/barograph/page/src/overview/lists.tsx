@@ -121,7 +121,7 @@ export function FiringAlerts({ figures }: { figures: Figures }) {
           )}
         </Loaded>
       )}
-      {user.scope && <p class="overview-note">Only alerts from your own rules are shown.</p>}
+      {user.scope && <p class="overview-note">These are the alerts of your own rules, and of central rules in your scope.</p>}
     </ListCard>
   )
 }

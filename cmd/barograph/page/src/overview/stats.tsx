@@ -126,6 +126,8 @@ function Idle({ label }: { label: string }) {
 
 const outOf = (total: number, noun: string) => (total > 0 ? `of ${plural(total, noun)}` : `no ${noun}s yet`)
 
+const ofOwn = (rules: number) => (rules > 0 ? `of your ${plural(rules, 'rule')}` : 'none of your own')
+
 /** Count shows a number. An incomplete answer has 0 for what could not be counted. */
 function Count({ n }: { n?: number }) {
   const incomplete = useContext(Certainty) === 'incomplete'
@@ -136,7 +138,7 @@ function Count({ n }: { n?: number }) {
 const Detail = ({ text }: { text: string }) => <>{useContext(Certainty) === 'incomplete' ? 'may be incomplete' : text}</>
 
 function Alerts({ figures }: { figures?: Figures }) {
-  const label = user.scope ? 'Firing (your rules)' : 'Firing alerts'
+  const label = 'Firing alerts'
   if (user.site?.standby) return <Idle label={label} />
   const alerts = figures?.alerts
   const [worst] = alerts ? severities(alerts) : []
@@ -162,7 +164,7 @@ function Rules({ figures }: { figures?: Figures }) {
   const rules = figures?.rules
   return (
     <Stat label="Failing rules" value={<Count n={rules?.failing} />} tone={rules?.failing ? 'bad' : undefined} href={hrefTo('rules')}>
-      <Detail text={!rules ? blank : user.scope && !rules.rules ? 'none of your own' : outOf(rules.rules, 'rule')} />
+      <Detail text={!rules ? blank : user.scope ? ofOwn(rules.rules) : outOf(rules.rules, 'rule')} />
     </Stat>
   )
 }

@@ -5,11 +5,14 @@ import { useSetting, utc } from '../app/settings'
 import { ago, showSpan, showTime } from '../app/time'
 import { ifAllowed, user } from '../app/user'
 import type { Labels } from '../app/words'
+import type { Firing } from '../notifications/api'
 import { type Alert, failureOf, type Group, type Rule } from '../rules/groups'
 import { findLinked, type Linked } from '../rules/linked'
-import { isLink } from '../rules/links'
+import { runbookOf } from '../rules/links'
 import { Icon } from '../ui/icon'
 import { Chips } from '../ui/marks'
+
+const refreshInterval = 15_000
 
 interface AlertLineProps {
   expr: string
@@ -20,14 +23,14 @@ interface AlertLineProps {
 
 /** AlertLine says of the alert whose link was followed since when it fires, and what it means. */
 export function AlertLine({ expr, linkId, onSince }: AlertLineProps) {
-  const asked = useAsk<{ groups: Group[] }>(ifAllowed('api/v1/rules'), { type: 'alert' }, 15e3)
+  const asked = useAsk<{ groups: Group[] }>(ifAllowed('api/v1/rules'), { type: 'alert' }, refreshInterval)
   // The graph below has a placeholder of its own.
   return (
     <Loaded asked={{ ...asked, loading: false }}>
       {({ groups }) => {
         const found = findLinked(groups, expr, linkId)
         if (!found.length && linkId) return <NoRule />
-        return found.map((linked, i) => <Line key={i} {...linked} named={!!linkId} onSince={onSince} />)
+        return found.map((linked, i) => <Line key={i} {...linked} linkId={linkId} onSince={onSince} />)
       }}
     </Loaded>
   )
@@ -46,27 +49,43 @@ function NoRule() {
   )
 }
 
-function Line({ rule, alert, named, onSince }: Linked & { named: boolean; onSince(time: number): void }) {
-  const notes = alert?.annotations ?? withoutTemplates(rule.annotations)
+/** useResolved looks for the alert of a link among those that the built-in Alertmanager has seen resolve. */
+function useResolved(linkId?: string): Firing | undefined {
+  const { data } = useAsk<Firing[]>(linkId && user.notifies ? ifAllowed('api/v2/history/alerts') : undefined, {}, refreshInterval)
+  return data?.find((a) => URL.parse(a.generatorURL ?? '')?.searchParams.get('g0.alert') === linkId)
+}
+
+function Line({ rule, alert, linkId, onSince }: Linked & Omit<AlertLineProps, 'expr'>) {
+  const named = !!linkId
+  const resolved = useResolved(alert ? undefined : linkId)
+  const subject = alert ?? resolved
+  const notes = subject?.annotations ?? withoutTemplates(rule.annotations)
   const summary = notes.summary ?? notes.description ?? notes.message
+  const runbook = runbookOf(notes)
   const state = named ? alert?.state : rule.state
   const failure = failureOf(rule)
   return (
     <div class={`notice query-notice query-alert ${state === 'firing' ? 'bad' : state === 'pending' ? 'warn' : ''}`}>
       <Icon name="bell" />
       <div>
-        {named && !alert && rule.state !== 'unknown' && <b>{absence()} </b>}
+        {resolved ? (
+          <b>
+            The alert of this link <a href={hrefTo('notifications', { alert: resolved.id })}>has resolved</a>.{' '}
+          </b>
+        ) : (
+          named && !alert && rule.state !== 'unknown' && <b>{absence()} </b>
+        )}
         <b>
           <a href={hrefTo('alerts', { search: rule.name })}>{rule.name}</a> {alert ? `is ${alert.state}` : ruleStatus(rule, named)}.
         </b>
         {alert && <Since alert={alert} onSince={onSince} />}
         {state !== 'firing' && !!rule.duration && ` It fires when the condition has been true for ${showSpan(rule.duration * 1000)}.`}
         {summary && <div>{summary}</div>}
-        {alert && <Chips labels={Object.entries(alert.labels).filter(([name]) => name !== 'alertname')} />}
+        {subject && <Chips labels={Object.entries(subject.labels).filter(([name]) => name !== 'alertname')} />}
         {failure && <div class="bad">The rule is failing: {failure}</div>}
       </div>
-      {isLink(notes.runbook_url ?? '') && (
-        <a class="button small" href={notes.runbook_url}>
+      {runbook && (
+        <a class="button small" href={runbook}>
           Runbook
           <Icon name="external" />
         </a>

@@ -120,7 +120,8 @@ function compare(p: Parsed, node: SyntaxNode): Compared | undefined {
 function vanished(p: Parsed, node: SyntaxNode): boolean {
   const n = bare(node)
   const inside = parts(n)
-  return n.name === 'BinaryExpr' && inside[1]!.name === 'Unless' && p.text(inside[0]!).includes(p.text(bare(inside.at(-1)!)))
+  if (n.name !== 'BinaryExpr' || inside[1]!.name !== 'Unless') return false
+  return p.text(inside[0]!).includes(p.text(bare(inside.at(-1)!))) || vanished(p, inside[0]!)
 }
 
 const same = (a: unknown, b: unknown) => JSON.stringify(a) === JSON.stringify(b)

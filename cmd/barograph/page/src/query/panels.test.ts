@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { first, readPanels, stepOf, writePanels } from './panels'
+import { first, readPanels, stepOf, unreadable, writePanels } from './panels'
 
 const read = (link: string) => readPanels(new URLSearchParams(link))
 const end = Date.UTC(2026, 10, 22, 21, 4, 5)
@@ -30,4 +30,9 @@ test('a link holds everything', () => {
 test('a range has 240 steps of at least a second', () => {
   expect([60e3, 3600e3, 86400e3].map((range) => stepOf({ ...first, range }))).toEqual([1000, 15e3, 360e3])
   expect(stepOf({ ...first, step: 100 })).toBe(100)
+})
+
+test('times that a link gets wrong are named', () => {
+  const link = 'g0.expr=up&g0.end_input=2026-11-31+10:00:00&g0.step_input=&g1.expr=x&g1.range_input=abc&g1.res_step=30&g1.moment_input=x'
+  expect(unreadable(new URLSearchParams(link))).toEqual(['g0.end_input=2026-11-31 10:00:00', 'g1.range_input=abc'])
 })

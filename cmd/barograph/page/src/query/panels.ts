@@ -86,6 +86,20 @@ export function readPanels(params: URLSearchParams): Panel[] {
   return panels
 }
 
+/** unreadable returns the times in a link that readPanels leaves at their defaults, as name=value. */
+export function unreadable(params: URLSearchParams): string[] {
+  const readers: Record<string, (text: string) => number | undefined> = {
+    range_input: (text) => readSpan(text) || undefined,
+    end_input: (text) => readTime(text, true),
+    step_input: seconds,
+    res_step: seconds,
+  }
+  return [...params].flatMap(([name, value]) => {
+    const read = readers[/^g\d+\.(\w+_(?:input|step))$/.exec(name)?.[1] ?? '']
+    return read && value && read(value) === undefined ? [`${name}=${value}`] : []
+  })
+}
+
 function seconds(text: string): number | undefined {
   const n = Number(text) * 1000
   return n > 0 && n < Infinity ? n : readSpan(text) || undefined

@@ -1,10 +1,11 @@
 import { useLayoutEffect, useRef } from 'preact/hooks'
+import { Remarks } from '../app/parts'
 import { go, usePlace } from '../app/place'
 import { Setting, useSetting } from '../app/settings'
 import { Toggle } from '../ui/controls'
 import { Icon } from '../ui/icon'
 import { PanelView } from './panel'
-import { allSeries, first, type Panel, readPanels, writePanels } from './panels'
+import { allSeries, first, type Panel, readPanels, unreadable, writePanels } from './panels'
 import './query.css'
 
 /** together moves the time of all expressions that show the same time. */
@@ -37,6 +38,7 @@ export function Query() {
   }, [])
   return (
     <div class="stack">
+      <Remarks warnings={unreadable(params).map((param) => `The link's ${param} is not valid, so the default applies.`)} />
       {panels.map((p, i) => (
         <PanelView key={ids.current[i]} panel={p} focused={!p.expr} onChange={(changes) => change(i, changes)} onRemove={panels.length > 1 ? () => remove(i) : undefined} />
       ))}

@@ -218,7 +218,7 @@ function alertRow({ state, name, rule, group, severity, labels, alert, since, no
 
 /** notes are the annotations that are text: first the summary, then the description, then the others with their names. */
 function notes({ summary, description, ...others }: Labels) {
-  const all = Object.entries({ summary, description, ...others }).filter(([, text]) => text && !isLink(text))
+  const all = Object.entries({ summary, description, ...others }).filter(([name, text]) => text && !isLink(name, text))
   return all.map(([name, text], i) => (
     <div key={name} class={i ? 'rules-note dim' : 'rules-note'}>
       {Object.hasOwn(others, name) && name !== 'message' && `${name}: `}

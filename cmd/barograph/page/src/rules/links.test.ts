@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest'
 import type { Group, Rule } from './groups'
-import { backtestHref, isLink, linkName, silenceURL } from './links'
+import { backtestHref, isLink, linkName, runbookOf, silenceURL } from './links'
 
 vi.mock('../app/place', () => ({ hrefTo: (page: string, params: URLSearchParams) => `${page}?${params}` }))
 
@@ -22,11 +22,18 @@ test('rules with the same name have different backtests', () => {
 })
 
 test('only complete web addresses are links', () => {
-  expect(['https://a/b', 'javascript:alert(1)', 'https://a/{{$labels.job}}', 'see https://a'].map(isLink)).toEqual([
+  expect(['https://a/b', 'javascript:alert(1)', 'https://a/{{$labels.job}}', 'see https://a'].map((text) => isLink('note', text))).toEqual([
     true,
     false,
     false,
     false,
   ])
   expect(['runbook_url', 'url', 'on_call_link'].map(linkName)).toEqual(['Runbook', 'Url', 'On call'])
+})
+
+test('a runbook has several names, and may have the spaces of a label', () => {
+  expect(runbookOf({ dashboard: 'https://d', runbook: 'https://a/host 1' })).toBe('https://a/host 1')
+  expect(runbookOf({ runbook_url: 'https://a' })).toBe('https://a')
+  expect(runbookOf({ runbook: 'ask Ann' })).toBeUndefined()
+  expect(isLink('summary', 'https://a is down')).toBe(false)
 })

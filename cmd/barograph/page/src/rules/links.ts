@@ -40,8 +40,18 @@ export function backtestParams(group: Group, rule: Rule): URLSearchParams {
 /** backtestHref leads to the backtest of an alerting rule. */
 export const backtestHref = (group: Group, rule: Rule): string => hrefTo('backtest', backtestParams(group, rule))
 
-/** isLink reports whether an annotation is a URL. That of a rule may be a template instead. */
-export const isLink = (text: string) => /^https?:\/\/\S+$/i.test(text) && !text.includes('{{')
+/**
+ * isLink reports whether an annotation is a URL. That of a rule may be a template instead. Only one that is named like a link may have
+ * spaces, which come from the value of a label.
+ */
+export function isLink(name: string, text: string): boolean {
+  const pattern = /(url|link|runbook)$/i.test(name) ? /^https?:\/\/\S.*$/i : /^https?:\/\/\S+$/i
+  return pattern.test(text) && !text.includes('{{')
+}
+
+/** runbookOf returns the URL in an annotation such as runbook or runbook_url. */
+export const runbookOf = (annotations: Labels): string | undefined =>
+  Object.entries(annotations).find(([name, text]) => linkName(name) === 'Runbook' && isLink(name, text))?.[1]
 
 /** linkName is the text of the link for an annotation: Runbook for runbook_url. */
 export function linkName(annotation: string): string {

@@ -19,7 +19,7 @@ export const stateMark = (state: string, text = state) => <span class={`rules-st
 /** ruleLinks has the annotations that are URLs, such as runbook_url, and the backtest. */
 export function ruleLinks(group: Group, rule: Rule, annotations: Labels = {}) {
   const links = Object.entries(annotations)
-    .filter(([, text]) => isLink(text))
+    .filter(([name, text]) => isLink(name, text))
     .map(([name, url]) => (
       <a key={name} href={url} target="_blank" rel="noreferrer" class="rules-link">
         {linkName(name)}

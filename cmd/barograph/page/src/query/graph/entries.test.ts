@@ -10,7 +10,7 @@ const samples: Sample[] = [
   { metric: { n: 'histogram' }, histogram: [2, { count: '5', sum: '1' }] },
 ]
 const series: Series[] = [
-  { metric: { n: 'gone' }, values: [[1, '100']] },
+  { metric: { n: 'gone' }, values: [[0, '100']] },
   {
     metric: { n: 'a10' },
     values: [
@@ -25,7 +25,12 @@ test('the table has the series of the graph and of the instant query', () => {
   expect(entries[0]).toMatchObject({ min: 1, max: 7, last: 7, colour: expect.any(String) })
   expect(entries[0]?.stale).toBeUndefined()
   expect(entries[1]?.colour).toBeUndefined()
-  expect(entries[4]).toMatchObject({ metric: { n: 'gone' }, last: 100, stale: 1000 })
+  expect(entries[4]).toMatchObject({ metric: { n: 'gone' }, last: 100, stale: 0 })
+})
+
+test('a series that goes on is not stale, although a comparison leaves it out', () => {
+  const [below] = entriesOf([], rowsOf(series.slice(1), [0, 1000], 1000, new Map()))
+  expect(below).toMatchObject({ last: 7, stale: undefined })
 })
 
 test('series without a current number come last', () => {

@@ -13,7 +13,7 @@ export interface Entry {
   max?: number
   last?: number
   histogram?: Histogram
-  /** If the instant query lacks the series, the time of its last value in the graph, in milliseconds. */
+  /** If the series has ended, the time of its last value in the graph, in milliseconds. */
   stale?: number
 }
 
@@ -45,7 +45,10 @@ export function entriesOf(samples: Sample[], rows: Row[]): Entry[] {
         : value && { last: numberOf(value[1]), stale: value[0] * 1000 }
     const entry = entries.get(key) ?? { key, metric: series.metric, ...newest }
     // A sample may arrive between the two queries. The last value must be the graph's, or it could exceed the maximum.
-    entries.set(key, { ...entry, last: line.at(-1) ?? entry.last, colour, ...extremesOf(line) })
+    const current = line.at(-1) ?? undefined
+    // The instant query of a comparison also lacks series that go on, but do not satisfy it.
+    const stale = current === undefined ? entry.stale : undefined
+    entries.set(key, { ...entry, last: current ?? entry.last, stale, colour, ...extremesOf(line) })
   }
   return [...entries.values()]
 }

@@ -98,6 +98,9 @@ export function ResultView(props: ResultViewProps) {
           {mode === 'stacked' ? 'The grey line is the total of a day earlier.' : 'Paler lines show a day earlier.'}
         </p>
       )}
+      {selection.only && rows.length > 0 && choice === everything && (
+        <p class="graph-note dim">The series that the link names are not in this result, so all are shown.</p>
+      )}
       {sheet?.shades.map(({ label, end }) => (
         <p key={end} class="graph-note dim">
           {label} before {showTime(end)} (shaded).
