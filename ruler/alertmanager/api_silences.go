@@ -298,13 +298,21 @@ func (a *Alertmanager) setSilence(r *request, cmd *state.SetSilence, requestKey 
 	return savedSilence{ID: result.SilenceID, Repeated: repeated}, nil
 }
 
+// deleteSilence ends a silence. One that has ended already is an error only with the parameter strict.
 func (a *Alertmanager) deleteSilence(r *request) (any, error) {
-	id := r.PathValue("id")
-	result, err := a.propose(r, state.Command{ExpireSilence: &state.SilenceRef{ID: id, Owner: r.user.Owner()}})
-	if err = cmp.Or(err, refusal(result)); err == nil {
-		a.await(r.Context(), id, func(s *state.Silence) bool { return s.EndsAt <= a.opts.Clock.Now().UnixMilli() })
+	id, strict := r.PathValue("id"), r.query.Has("strict") && r.flag("strict")
+	if r.err != nil {
+		return nil, r.err
 	}
-	return nil, err
+	result, err := a.propose(r, state.Command{ExpireSilence: &state.SilenceRef{ID: id, Owner: r.user.Owner()}})
+	if err := cmp.Or(err, refusal(result)); err != nil {
+		return nil, err
+	}
+	a.await(r.Context(), id, func(s *state.Silence) bool { return s.EndsAt <= a.opts.Clock.Now().UnixMilli() })
+	if strict && result.Skipped > 0 {
+		return nil, failf(http.StatusConflict, "the silence had already ended or been replaced, so another one may still mute its alerts")
+	}
+	return nil, nil
 }
 
 // await waits briefly until this node has a committed change of a silence, so that the client's next request finds it.

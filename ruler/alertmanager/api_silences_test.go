@@ -22,6 +22,7 @@ import (
 func TestParseMatchers(t *testing.T) {
 	for text, want := range map[string][]string{
 		``:                                    nil,
+		`url=/?a=b c= "d=e"`:                  {"url = /?a=b", "c = d=e"},
 		`{job="a b", x!=""}`:                  {"job = a b", "x != "},
 		` job = api  host.name=~web-.* ,`:     {"job = api", "host.name =~ web-.*"},
 		`host=~"\bweb-10\b" a!~"1\.2"`:        {`host =~ \bweb-10\b`, `a !~ 1\.2`},
@@ -41,6 +42,7 @@ func TestParseMatchers(t *testing.T) {
 	for text, want := range map[string]string{
 		`job`: "not a matcher", `job=`: "not a matcher", `a="b`: "not a matcher", `=b`: "not a matcher", `a="b"c`: "not a matcher",
 		`host='web-10'`: "double quotes", `host=“web-10”`: "double quotes", `host==web`: "double quotes",
+		`host= team=ops`: "host= has no value", `host=~ team!~ops`: "host=~ has no value",
 		"a=\xff": "UTF-8", strings.Repeat("a=b ", maxMatchers+1): "more than",
 	} {
 		_, err := parseMatchers(text)
@@ -165,6 +167,22 @@ func TestPreviewOfManyAlertsAndOfAnothersSilence(t *testing.T) {
 	})
 }
 
+func TestPreviewNamesAnIdenticalSilence(t *testing.T) {
+	inRig(t, basic, func(r *rig) {
+		identical := func(user, matchers, id string) string {
+			return get[preview](r, user, "silences/preview?"+url.Values{"matchersText": {matchers}, "id": {id}}.Encode()).Identical
+		}
+		_, saved := r.save("blue", map[string]any{"matchersText": "a=1 b=2"})
+		require.Equal(r.t, saved.ID, identical("blue", "b=2 a=1", ""))
+		require.Empty(r.t, identical("blue", "a=1", ""))
+		require.Empty(r.t, identical("blue", "a=1 b=2 c=3", ""))
+		require.Empty(r.t, identical("blue", "a=1 b=2", saved.ID), "itself")
+		require.Empty(r.t, identical("green", "a=1 b=2", ""), "another owner's")
+		r.must("blue", http.MethodDelete, "silence/"+saved.ID, "")
+		require.Empty(r.t, identical("blue", "a=1 b=2", ""), "an ended one")
+	})
+}
+
 func TestChangesOfSilencesHappenOnce(t *testing.T) {
 	for name, version := range map[string]uint8{"finalized": protocol.Current, "not finalized": protocol.GuardedSilences - 1} {
 		t.Run(name, func(t *testing.T) {
@@ -187,7 +205,12 @@ func TestChangesOfSilencesHappenOnce(t *testing.T) {
 				require.Equal(r.t, savedSilence{ID: first.ID, Repeated: true}, second)
 				_, foreign := r.save("blue", request)
 				require.NotEqual(r.t, first.ID, foreign.ID)
+
+				// Only a strict request minds that a silence has ended already.
+				r.must("blue", http.MethodDelete, "silence/"+foreign.ID+"?strict=true", "")
 				r.must("blue", http.MethodDelete, "silence/"+foreign.ID, "")
+				status, _ := r.do("blue", http.MethodDelete, "silence/"+foreign.ID+"?strict=true", "")
+				require.Equal(r.t, http.StatusConflict, status)
 
 				// Two people edit the same version.
 				opened := active()[0]

@@ -19,6 +19,8 @@ import (
 type expander struct {
 	templates *texttemplate.Template
 	data      *template.Data
+	// filter is the filterParameter of the original labels.
+	filter string
 	// unescaper is built when a template first needs it.
 	unescaper func() *strings.Replacer
 }
@@ -33,9 +35,10 @@ func newExpander(templates *texttemplate.Template, data *template.Data) *expande
 		}
 		return safe
 	}
+	filter := filterParameter(data, shortFilterBytes)
 	escapeTexts(data, escape)
 
-	return &expander{templates: templates, data: data, unescaper: sync.OnceValue(func() *strings.Replacer {
+	return &expander{templates: templates, data: data, filter: filter, unescaper: sync.OnceValue(func() *strings.Replacer {
 		// A template may have put a text into a longer one, and one text may begin with another.
 		var pairs []string
 		for _, safe := range slices.SortedFunc(maps.Keys(originals), func(a, b string) int { return cmp.Compare(len(b), len(a)) }) {
@@ -67,6 +70,7 @@ func (e *expander) expand(text string, alerts int) (string, error) {
 
 func (e *expander) functions() texttemplate.FuncMap {
 	return texttemplate.FuncMap{
+		"_filter":     func(any, int) string { return e.filter },
 		"routeLabels": func(name string) string { return e.data.RouteLabels[robot.Escape(name)] },
 		"urlquery":    func(args ...any) string { return texttemplate.URLQueryEscaper(e.originals(args...)...) },
 		"match": func(pattern, text string) (bool, error) {

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	texttemplate "text/template"
 
 	"github.com/prometheus/alertmanager/template"
 	"github.com/stretchr/testify/require"
@@ -18,14 +19,25 @@ func TestFilterOfALink(t *testing.T) {
 		want          string
 	}{
 		"the group's labels come first": {template.KV{"site": "北京"}, template.KV{"host": "web-10:9100", "site": "北京"}, `{site="北京",host="web-10:9100"}`},
-		"values with markup":            {nil, template.KV{"a": `"`, "b": `D:\backup`, "c": "<@all>", "d": "x y", "host": "a"}, `{host="a"}`},
+		"values with markup":            {nil, template.KV{"a": `"`, "b": `D:\backup`, "c": "<@all>", "d": "~x_ y\n"}, `{a="\"",b="D:\\backup",c="<@all>",d="~x_ y\n"}`},
+		"a name with a space":           {nil, template.KV{"a b": "主机 1"}, `{"a b"="主机 1"}`},
 		"labels that do not fit":        {nil, template.KV{"a": long, "b": long, "c": "1"}, `{a="` + long + `",c="1"}`},
 		"nothing in common":             {template.KV{"site": "a"}, nil, ""},
 	} {
-		params, err := url.ParseQuery(filterParameter(&template.Data{GroupLabels: c.group, CommonLabels: c.common}))
+		filter := filterParameter(&template.Data{GroupLabels: c.group, CommonLabels: c.common}, shortFilterBytes)
+		require.Regexp(t, `^(&filter=[a-zA-Z0-9%.-]+)?$`, filter, name)
+		params, err := url.ParseQuery(filter)
 		require.NoError(t, err, name)
 		require.Equal(t, c.want, params.Get("filter"), name)
 	}
+}
+
+func TestLinkOfARobotHasTheOriginalLabels(t *testing.T) {
+	templates := texttemplate.Must(texttemplate.New("").Parse(""))
+	e := newExpander(templates, &template.Data{CommonLabels: template.KV{"a": "@all"}})
+	filter, err := e.expand("{{ _filter . 300 }}", 0)
+	require.NoError(t, err)
+	require.Equal(t, "&filter=%7Ba%3D%22%40all%22%7D", filter)
 }
 
 func TestRedefinedLinksStay(t *testing.T) {

@@ -11,8 +11,9 @@ import (
 const quotedText = `"(?:[^"\\]|\\.)*"`
 
 var (
-	typedMatcher = regexp.MustCompile(`(?s)^(` + quotedText + `|[^\s"'=!~,{}]+)\s*(=~|!~|!=|=)\s*(` + quotedText + `|[^\s",]+)(?:[\s,]+|$)`)
-	typedEscape  = regexp.MustCompile(`\\(?:["\\n]|u[0-9a-fA-F]{4})`)
+	typedMatcher  = regexp.MustCompile(`(?s)^(` + quotedText + `|[^\s"'=!~,{}]+)\s*(=~|!~|!=|=)(\s*)(` + quotedText + `|[^\s",]+)(?:[\s,]+|$)`)
+	typedOperator = regexp.MustCompile(`=|!~`)
+	typedEscape   = regexp.MustCompile(`\\(?:["\\n]|u[0-9a-fA-F]{4})`)
 )
 
 // parseMatchers reads matchers as people type them: separated by commas or spaces, with optional braces and double quotes. It
@@ -35,7 +36,10 @@ func parseMatchers(text string) ([]shownMatcher, error) {
 		if parts == nil {
 			return nil, invalidf(`%.40s is not a matcher such as job="api" or instance=~"web-.*"`, text)
 		}
-		name, operator, value := parts[1], parts[2], parts[3]
+		name, operator, space, value := parts[1], parts[2], parts[3], parts[4]
+		if space != "" && value[0] != '"' && typedOperator.MatchString(value[1:]) { // What follows is the next matcher.
+			return nil, invalidf(`%.40s has no value; write "" for an empty one`, name+operator)
+		}
 		if err := checkBareValue(value); err != nil {
 			return nil, invalidf("%.40s: %w", name+operator+value, err)
 		}

@@ -23,7 +23,7 @@ import (
 const (
 	robotTitle = `[{{ .Status | toUpper }}{{ with .Alerts.Firing }}:{{ len . }}{{ end }}] ` +
 		`{{ or .CommonLabels.alertname (.GroupLabels.Values | join " ") "Alerts" }}`
-	robotLink = `{{ .ExternalURL }}/#/alerts?receiver={{ .Receiver | urlquery }}{{ _filter . }}`
+	robotLink = `{{ .ExternalURL }}/#/alerts?receiver={{ .Receiver | urlquery }}`
 	robotText = `{{ range .Alerts }}
 
 {{ .Status | title }}: {{ or .Annotations.summary .Labels.alertname "alert" }}
@@ -145,6 +145,7 @@ func (n *robotNotifier) compose(e *expander, groups []*expander, c robot.Config,
 	if err := errors.Join(err, linkErr); err != nil {
 		return robot.Message{}, err
 	}
+	link += e.filter
 	if preface != "" {
 		preface += "\n\n"
 	}

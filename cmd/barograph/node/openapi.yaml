@@ -1663,6 +1663,7 @@ paths:
                 properties:
                   owner: {type: string}
                   problem: {type: string, description: Why the matchers would be refused.}
+                  identical: {type: string, description: The ID of another active silence with the same owner and matchers.}
                   total: {type: integer}
                   alerts:
                     type: array
@@ -1721,6 +1722,7 @@ paths:
       operationId: endSilence
       summary: Ends a silence.
       parameters:
+      - {name: strict, in: query, description: With `true` the status is 409 if it has ended already., schema: {type: boolean, default: false}}
       - {name: id, in: path, required: true, schema: {type: string}}
       responses:
         '200':

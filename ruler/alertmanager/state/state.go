@@ -144,6 +144,9 @@ func (s *State) Apply(command []byte) []byte {
 		c.setSilence(cmd.SetSilence, cmd.Now, &r)
 	case cmd.ExpireSilence != nil:
 		if old := c.findSilence(*cmd.ExpireSilence, &r); old != nil {
+			if old.EndsAt <= cmd.Now {
+				r.Skipped = 1
+			}
 			c.endSilence(old, cmd.Now)
 		}
 	case cmd.Claim != nil:

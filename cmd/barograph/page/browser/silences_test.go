@@ -10,11 +10,13 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/chromedp/cdproto/page"
 	"github.com/chromedp/chromedp/kb"
 	"github.com/stretchr/testify/require"
 )
@@ -203,6 +205,7 @@ func TestSilenceIsWhatTheFormShowed(t *testing.T) {
 		for _, c := range []struct{ field, text, mistake string }{
 			{"matchers", `host=~".*"`, "must not match the empty string"},
 			{"matchers", `host='web-10'`, "put the value in double quotes"},
+			{"matchers", "host= team=ops", "host= has no value"},
 			{"start", "2027-02-31", "a date that exists"},
 			{"length", "999999y", "The duration is too long."},
 		} {
@@ -223,6 +226,57 @@ func TestSilenceIsWhatTheFormShowed(t *testing.T) {
 		w.save()
 		require.Zero(w.t, muted())
 	})
+	w.scenario("identical silence", func() {
+		id := w.create("ops", "host=web-10", time.Now())
+		w.end(id)
+		twin := w.create("ops", "host=web-10", time.Now())
+		w.open(n.url + "/silences?recreate=" + id)
+		w.shows("An active silence already has these matchers.")
+		w.choose("Show that silence")
+		w.until(fmt.Sprintf("location.search === '?search=%s'", twin))
+	})
+	w.scenario("slow clock", func() {
+		slow := call(w.tab, page.AddScriptToEvaluateOnNewDocument, page.AddScriptToEvaluateOnNewDocumentParams{
+			Source: "{ const now = Date.now; Date.now = () => now() - 50 * 60e3 }",
+		})
+		defer call(w.tab, page.RemoveScriptToEvaluateOnNewDocument, page.RemoveScriptToEvaluateOnNewDocumentParams{Identifier: slow.Identifier})
+		saveFor := func(text string, length time.Duration) {
+			w.fill("length", text)
+			before := time.Now()
+			w.save()
+			require.WithinRange(w.t, w.inForce()[0].EndsAt, before.Add(length-10*time.Second), time.Now().Add(length+time.Second))
+			w.until(fmt.Sprintf("/in %s\\b/.test(document.querySelector('table').innerText)", text))
+		}
+		w.openForm("host=web-10")
+		saveFor("1h", time.Hour)
+		w.choose("Extend…")
+		w.until("document.querySelector('input[name=length]')?.value === '1h'")
+		saveFor("3h", 3*time.Hour)
+	})
+	w.scenario("overlapping silences", func() {
+		// An alert lists its silences by their IDs, so the first one must be the short one.
+		ids := []string{w.create("ops", "host=web-10", time.Now()), w.create("ops", "host=web-10", time.Now())}
+		for _, s := range w.inForce() {
+			if s.ID == slices.Max(ids) {
+				silenceCall[any](w.tab, n, "ops", http.MethodPost, "silences", map[string]any{
+					"id": s.ID, "matchersText": "host=web-10", "startsAt": s.StartsAt, "endsAt": time.Now().Add(48 * time.Hour), "comment": "Long",
+				})
+			}
+		}
+		w.open(n.url + "/notifications?state=silenced")
+		w.shows("ends in 2d")
+		w.choose("DiskFull")
+		w.shows("Long. Nobody is notified until")
+		w.shows("Maintenance. This lasts until")
+	})
+	w.scenario("link with any value", func() {
+		for _, host := range []string{`主机 "1", {a}`, `主机 "2", {a}`} {
+			w.post("ops", map[string]any{}, "alertname", "Linked", "host", host)
+		}
+		w.open(n.url + "/#/alerts?filter=" + url.QueryEscape(`{host="主机 \"1\", {a}",alertname="Linked"}`))
+		const rows = `document.querySelectorAll('[aria-label="Firing alerts"] tbody tr')`
+		w.until(rows + ".length === 1 && /主机 .{1,2}1/.test(" + rows + "[0].innerText)")
+	})
 	w.scenario("failed preview", func() {
 		w.openForm("alertname=DiskFull")
 		w.shows("Mutes 2 firing alerts now.")
@@ -237,7 +291,7 @@ func TestSilenceActionsHappenOnce(t *testing.T) {
 	t.Parallel()
 	n := newSilenceNode(t)
 	w := newSilenceDesk(t, n, "ops")
-	w.post("ops", map[string]any{}, "alertname", "DiskFull")
+	w.post("ops", map[string]any{}, "alertname", "DiskFull", "team", "payments")
 
 	w.scenario("double click on End now", func() {
 		for _, host := range []string{"a", "b", "c"} {
@@ -259,6 +313,44 @@ func TestSilenceActionsHappenOnce(t *testing.T) {
 		w.open(n.url + "/notifications")
 		w.shows("The silences are not loaded")
 		w.shows("nobody: silenced")
+	})
+	w.scenario("two acknowledgements", func() {
+		alert := w.alerts("")[0].ID
+		acknowledge := func(user string) string {
+			return silenceCall[struct{ SilenceID string }](w.tab, n, user, http.MethodPost, "acknowledgements", map[string]any{"alert": alert}).SilenceID
+		}
+		theirs := acknowledge("payments")
+		w.open(n.url + "/notifications?alert=" + alert)
+		w.shows("Acknowledged by payments")
+		w.choose("Acknowledge")
+		w.choose("Remove acknowledgement")
+		w.shows("Removed the acknowledgement")
+		require.Len(w.t, w.inForce(), 1)
+		require.Equal(w.t, theirs, w.inForce()[0].ID)
+	})
+	w.scenario("replaced before End now", func() {
+		id := w.create("ops", "host=a", time.Now())
+		w.open(n.url + "/silences?search=" + id)
+		w.shows("End now")
+		w.fail(unreachable, "GET .*/v2/silences") // The list must not learn of the change.
+		silenceCall[any](w.tab, n, "ops", http.MethodPost, "silences", map[string]any{"id": id, "matchersText": "host=~a|b", "endsAt": time.Now().Add(time.Hour)})
+		w.choose("End now")
+		w.shows("the silence had already ended or been replaced")
+		require.Len(w.t, w.inForce(), 1)
+		w.forgive() // The node has responded with 409.
+	})
+	w.scenario("changed after a lost response", func() {
+		w.openForm("host=a")
+		w.fail(lostResponse, "POST .*/silences")
+		w.click(".silences-save")
+		w.shows("it is unknown whether this has taken effect")
+		w.fail(noFault, "")
+		w.fill("matchers", "host=a job=db")
+		w.click(".silences-save")
+		w.shows(`an earlier one had already saved a silence: host="a", until`)
+		w.choose("Show the saved silence")
+		require.Len(w.t, w.inForce(), 1)
+		w.until(fmt.Sprintf("location.search === '?search=%s'", w.inForce()[0].ID))
 	})
 	w.scenario("ended meanwhile", func() {
 		id := w.create("ops", "host=a", time.Now())

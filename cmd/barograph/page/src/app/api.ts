@@ -1,3 +1,5 @@
+import { noteClock } from './clock'
+
 /** Params of a request. An array stands for a parameter that is repeated. */
 export type Params = Record<string, string | number | boolean | string[] | undefined>
 
@@ -88,9 +90,11 @@ export async function change<T>(method: 'POST' | 'DELETE', path: string, body: {
 async function request<T>(address: string, init: RequestInit, begun?: () => void): Promise<Answer<T>> {
   let response: Response
   let text: string
+  const sentAt = Date.now()
   try {
     // Relative addresses are refused where the page's own has a user and a password.
     response = await fetch(new URL(address, location.origin + location.pathname), init)
+    noteClock(response, sentAt)
     begun?.()
     text = await response.text()
   } catch (e) {

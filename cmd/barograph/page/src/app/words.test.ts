@@ -24,3 +24,10 @@ test('labels are written as they are searched', () => {
   expect(showLabels(labels, (name) => name !== 'job')).toBe('job=node')
   expect(finder(showLabels(labels))(searchable([], labels))).toBe(true)
 })
+
+test.each(['主机 1', 'say "hi", {a}', ', {', 'C:\\temp', 'two\nlines', '<@all>'])('a selector finds the value %j', (value) => {
+  const find = finder(`{host=${JSON.stringify(value)},"a b"="c"}`)
+  expect(find(searchable([], { host: value, 'a b': 'c' }))).toBe(true)
+  expect(find(searchable([], { host: `${value}0`, 'a b': 'c' }))).toBe(false)
+  expect(find(searchable([], { host: value, 'a b': 'd' }))).toBe(false)
+})

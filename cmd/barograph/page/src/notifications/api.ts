@@ -59,8 +59,15 @@ export const refreshInterval = 10_000
 /** mayChange reports whether the user may post to a path of API v2 on this node. */
 export const mayChange = (path: string): boolean => may(`api/v2/${path}`, 'POST') && !user.site?.standby
 
-/** endSilence ends a silence, unless it has ended already. */
-export const endSilence = (id: string): Promise<void> => change('DELETE', `api/v2/silence/${encodeURIComponent(id)}`)
+/** endSilence ends a silence. It fails if that has ended already, since a replacement may still mute the alerts. */
+export const endSilence = (id: string): Promise<void> => change('DELETE', `api/v2/silence/${encodeURIComponent(id)}?strict=true`)
+
+/** lastToEnd returns the silence that mutes an alert for the longest, if all of its silences are known. */
+export function lastToEnd({ status }: Firing, silences: Map<string, Silence>): Silence | undefined {
+  const known = status.silencedBy.flatMap((id) => silences.get(id) ?? [])
+  if (known.length < status.silencedBy.length) return undefined
+  return known.sort((a, b) => Date.parse(b.endsAt) - Date.parse(a.endsAt))[0]
+}
 
 export type Muting = 'firing' | 'acknowledged' | 'silenced' | 'inhibited' | 'muted' | 'resolved'
 

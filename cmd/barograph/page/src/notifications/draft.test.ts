@@ -40,7 +40,16 @@ test('an edit of a planned window changes only what was edited', () => {
   expect(periodOf({ ...edited.draft, start: showTime(tomorrow) }, now, edited)).toEqual({ start: tomorrow, end: tomorrow + 2 * hour })
 })
 
+test('a time of day is the next one, or the present minute', () => {
+  const minute = now - 123
+  for (const start of [minute, minute + hour, minute + 23 * hour]) {
+    const draft = { ...newDraft('', ''), start: showTime(start).slice(11, 16) }
+    expect(periodOf(draft, now)).toEqual({ start, end: start + 2 * hour })
+  }
+})
+
 test.each([
+  ['start', '25:00', 'a time such as'],
   ['start', '2027-02-31', 'a date that exists'],
   ['start', '2020-01-01', 'ended already'],
   ['length', '999999y', 'too long'],

@@ -61,7 +61,18 @@ export interface Mistake {
 // RFC 3339 has no later times.
 const lastEnd = Date.UTC(9999, 11, 31)
 
-/** periodOf reads the start and the duration. An edit keeps the exact times that it has not touched. */
+/** readStart reads a date, or a time of day such as 22:00. That is the next one, or the present minute. */
+function readStart(text: string, now: number): number | undefined {
+  if (!/^\s*\d\d?:/.test(text)) return readTime(text)
+  const on = (day: number, time: string) => readTime(`${showTime(day).slice(0, 10)} ${time}`)
+  const today = on(now, text.trim())
+  if (today === undefined || today > now - 60e3) return today
+
+  // Counting from noon also finds tomorrow if a day has 23 or 25 hours.
+  return on((on(now, '12:00') ?? now) + 86400e3, text.trim())
+}
+
+/** periodOf reads the start and the duration, given the node's time. An edit keeps the exact times that it has not touched. */
 export function periodOf(draft: Draft, now: number, edited?: Edited): Period | Mistake {
   const old = edited && { start: Date.parse(edited.silence.startsAt), end: Date.parse(edited.silence.endsAt) }
   const wasActive = edited?.silence.status.state === 'active'
@@ -69,8 +80,9 @@ export function periodOf(draft: Draft, now: number, edited?: Edited): Period | M
   const keepsStart = wasActive ? startsNow : draft.start === edited?.draft.start
   if (old && keepsStart && draft.length === edited.draft.length) return old
 
-  const start = old && keepsStart ? old.start : startsNow ? 0 : readTime(draft.start)
-  if (start === undefined) return { field: 'start', text: 'The start must be "now", or a date that exists, such as 2026-01-31 22:00.' }
+  const start = old && keepsStart ? old.start : startsNow ? 0 : readStart(draft.start, now)
+  if (start === undefined)
+    return { field: 'start', text: 'The start must be "now", a time such as 22:00, or a date that exists, such as 2026-01-31 22:00.' }
   const length = readSpan(draft.length)
   if (!length) return { field: 'length', text: 'The duration must be a length of time such as 30m, 2h or 1d.' }
 

@@ -1,7 +1,8 @@
 import { useState } from 'preact/hooks'
 import { useAction } from '../app/action'
-import { change } from '../app/api'
+import { ask, change } from '../app/api'
 import { type Asked, useAsk } from '../app/asked'
+import { nodeNow } from '../app/clock'
 import { Loaded } from '../app/parts'
 import { go, hrefTo } from '../app/place'
 import { useSetting, utc } from '../app/settings'
@@ -20,6 +21,8 @@ interface Preview {
   owner?: string
   /** Why the matchers would be refused. */
   problem?: string
+  /** The ID of another active silence with the same owner and matchers. */
+  identical?: string
   total: number
   /** The first of them. */
   alerts: { id: string; labels: Labels }[]
@@ -45,16 +48,32 @@ function requestKey(): string {
   return history.state.requestKey
 }
 
+/** noteAttempt keeps a draft with the requestKey, and reports whether all attempts with that key have had the same one. */
+function noteAttempt(draft: Draft): boolean {
+  const attempts = new Set([...(history.state?.attempts ?? []), JSON.stringify(draft)])
+  history.replaceState({ ...history.state, attempts: [...attempts] }, '')
+  return attempts.size === 1
+}
+
+/** checkEarlier throws unless the silence that an earlier attempt has saved is in force, and is known to be what the form shows. */
+async function checkEarlier(id: string, isSameDraft: boolean) {
+  const silence = (await ask<Silence>(`api/v2/silence/${id}`).catch(() => undefined))?.data
+  if (silence && silence.status.state !== 'expired' && isSameDraft) return
+  const details = silence ? `: ${showMatchers(silence.matchers)}, until ${showTime(Date.parse(silence.endsAt))}` : ''
+  throw new Error(`This attempt has changed nothing, because an earlier one had already saved a silence${details}.`)
+}
+
 /** useDraft has the state of the form, and sends it. */
 function useDraft({ purpose, old, linked, refresh }: Props) {
-  const [edited] = useState(() => (purpose === 'edit' && old ? beginEdit(old, Date.now()) : undefined))
+  const [edited] = useState(() => (purpose === 'edit' && old ? beginEdit(old, nodeNow()) : undefined))
   const [draft, setDraft] = useState(
     () => edited?.draft ?? newDraft(old ? showMatchers(old.matchers) : linked.matchers, old?.comment ?? linked.comment),
   )
 
   const [key] = useState(requestKey)
+  const [earlier, setEarlier] = useState<string>()
   const save = async () => {
-    const period = periodOf(draft, Date.now(), edited)
+    const period = periodOf(draft, nodeNow(), edited)
     if ('field' in period) throw new Error(period.text)
     const json = {
       id: old?.id,
@@ -67,30 +86,35 @@ function useDraft({ purpose, old, linked, refresh }: Props) {
       comment: draft.comment,
       annotations: old?.annotations,
     }
+    const isSameDraft = noteAttempt(draft)
     const saved = await change<{ silenceID: string; repeated?: boolean }>('POST', 'api/v2/silences', { json }).finally(refresh)
     if (!edited) lastAuthor.set(draft.createdBy)
+    if (saved.repeated) {
+      setEarlier(saved.silenceID)
+      await checkEarlier(saved.silenceID, isSameDraft)
+    }
 
     // The list takes the form's place in the browser's history, unless the user has gone elsewhere meanwhile.
     if (history.state?.requestKey === key) go('silences', { search: saved.silenceID }, true)
     if (saved.repeated) return 'An earlier attempt had already saved this silence, so this one has changed nothing.'
     return `Saved the silence, which ends at ${showTime(period.end)}.`
   }
-  return { draft, setDraft, edited, key, save }
+  return { draft, setDraft, edited, key, earlier, save }
 }
 
 /** SilenceForm creates or changes a silence, and shows the alerts that it would mute. */
 export function SilenceForm(props: Props) {
   useSetting(utc)
   const { purpose, old, restart } = props
-  const { draft, setDraft, edited, key, save } = useDraft(props)
+  const { draft, setDraft, edited, key, earlier, save } = useDraft(props)
   const { run, pending, error } = useAction('Save the silence', { id: key, form: true })
   const hasMatchers = draft.matchers.trim() !== ''
   const path = hasMatchers ? 'api/v2/silences/preview' : undefined
   const preview = useAsk<Preview>(path, { matchersText: draft.matchers, id: old?.id }, refreshInterval)
 
-  const period = periodOf(draft, Date.now(), edited)
+  const period = periodOf(draft, nodeNow(), edited)
   const mistakes: Partial<Draft> = { matchers: preview.data?.problem, ...('field' in period && { [period.field]: period.text }) }
-  const later = 'start' in period && period.start > Date.now() ? period.start : undefined
+  const later = 'start' in period && period.start > nodeNow() ? period.start : undefined
   const hasEnded = !!edited && old?.status.state === 'expired'
   const hasChanged = !!edited && old?.updatedAt !== edited.silence.updatedAt
   const isBlocked = pending || hasEnded || hasChanged || Object.values(mistakes).some(Boolean)
@@ -136,9 +160,10 @@ export function SilenceForm(props: Props) {
             )}
           </div>
         </form>
+        {!pending && !earlier && preview.data?.identical && <Identical id={preview.data.identical} />}
         {error && (
           <p role="alert" class="notice bad">
-            {error}
+            {error} {earlier && <a href={hrefTo('silences', { search: earlier })}>Show the saved silence</a>}
           </p>
         )}
       </Card>
@@ -150,6 +175,15 @@ export function SilenceForm(props: Props) {
         )}
       </Card>
     </div>
+  )
+}
+
+function Identical({ id }: { id: string }) {
+  return (
+    <p role="status" class="notice warn">
+      An active silence already has these matchers. The alerts stay muted until both have ended.{' '}
+      <a href={hrefTo('silences', { search: id })}>Show that silence</a>
+    </p>
   )
 }
 

@@ -1,5 +1,6 @@
 import { useMemo } from 'preact/hooks'
 import { useAsk } from '../app/asked'
+import { nodeNow } from '../app/clock'
 import { Narrow, NoMatch, type State, sameText } from '../app/narrow'
 import { Loaded } from '../app/parts'
 import { hrefTo, usePlace } from '../app/place'
@@ -11,7 +12,7 @@ import { rank } from '../rules/groups'
 import { nameWidth, severityBadge } from '../rules/marks'
 import { Card, EmptyState } from '../ui/card'
 import { Chips } from '../ui/marks'
-import { type Firing, failingOf, lastFailures, type Muting, refreshInterval, type Sent } from './api'
+import { type Firing, failingOf, lastFailures, lastToEnd, type Muting, refreshInterval, type Sent } from './api'
 import { History, type Known, mutingBadge, NotEnabled, SilencesFailure, timeLeft, useFiring } from './parts'
 import { Story } from './story'
 
@@ -131,9 +132,10 @@ function AlertRows({ label, time, items, all }: { label: string; time: string; i
 function remarkOf(alert: Firing, state: Muting, firing: Known, failures: Sent[]): string {
   const { silencedBy, inhibitedBy, mutedBy } = alert.status
   if (silencedBy[0]) {
-    const silence = firing.silences.get(silencedBy[0])
+    const silence = lastToEnd(alert, firing.silences)
     if (!silence) return state
-    return state + (silence.createdBy && ` by ${silence.createdBy}`) + (silence.alert ? '' : `, ends ${timeLeft(silence.endsAt)}`)
+    const by = silence.createdBy && ` by ${silence.createdBy}`
+    return silence.alert ? `acknowledged${by}` : `silenced${by}, ends ${timeLeft(silence.endsAt)}`
   }
   if (inhibitedBy[0]) return `inhibited by ${firing.byFingerprint.get(inhibitedBy[0])?.labels.alertname ?? 'another alert'}`
   if (mutedBy.length) return `muted by ${mutedBy.join(', ')}`
@@ -148,7 +150,7 @@ function itemOf(alert: Firing, firing: Known, failures: Sent[]): Item {
   return { alert, state, remark, text: searchable(texts, alert.labels) }
 }
 
-const since = (time: string) => showSpan(Math.max(0, Math.floor((Date.now() - Date.parse(time)) / 1000) * 1000), 1)
+const since = (time: string) => showSpan(Math.max(0, Math.floor((nodeNow() - Date.parse(time)) / 1000) * 1000), 1)
 
 function alertRow({ alert, state, remark }: Item): Row {
   const { alertname, severity, ...labels } = alert.labels

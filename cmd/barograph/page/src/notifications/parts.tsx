@@ -1,5 +1,6 @@
 import { useMemo } from 'preact/hooks'
 import { useAsk } from '../app/asked'
+import { nodeNow } from '../app/clock'
 import { type Column, type Row, Rows } from '../app/rows'
 import { useSetting, utc } from '../app/settings'
 import { ago, showSpan, showTime } from '../app/time'
@@ -51,12 +52,12 @@ export const mutingBadge = (muting: Muting) => <Badge tone={tones[muting]}>{muti
 /** When shows a time, and how long ago that was. */
 export const When = ({ at }: { at: string }) => (
   <>
-    {showTime(Date.parse(at))} <span class="dim">({ago(Date.parse(at))})</span>
+    {showTime(Date.parse(at))} <span class="dim">({ago(Date.parse(at), nodeNow())})</span>
   </>
 )
 
 /** timeLeft says when something ends, such as "in 1h30m". */
-export const timeLeft = (end: string): string => `in ${showSpan(Math.max(1, Math.round((Date.parse(end) - Date.now()) / 60e3)) * 60e3, 2)}`
+export const timeLeft = (end: string): string => `in ${showSpan(Math.max(1, Math.round((Date.parse(end) - nodeNow()) / 60e3)) * 60e3, 2)}`
 
 /** NotEnabled stands in for a page that needs the built-in Alertmanager. */
 export function NotEnabled() {

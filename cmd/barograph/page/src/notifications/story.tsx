@@ -10,7 +10,7 @@ import { isLink, linkName } from '../rules/links'
 import { severityBadge } from '../rules/marks'
 import { Card, EmptyState } from '../ui/card'
 import { Chips } from '../ui/marks'
-import { endSilence, type Firing, lastFailures, mayChange, refreshInterval, type Sent, type Silence } from './api'
+import { endSilence, type Firing, lastFailures, lastToEnd, mayChange, refreshInterval, type Sent, type Silence } from './api'
 import { equalities, showMatchers } from './matchers'
 import { History, type Known, mutingBadge, SilencesFailure, When } from './parts'
 
@@ -71,7 +71,8 @@ function GraphLink({ alert: { rule, generatorURL = '' } }: { alert: Firing }) {
 
 function Acknowledge({ alert, firing }: { alert: Firing; firing: Known }) {
   const silences = alert.status.silencedBy.map((id) => firing.silences.get(id))
-  const own = silences.find((s) => s?.alert && !s.foreign)
+  // A user without a scope may also change the acknowledgements of teams, but its own has no owner.
+  const own = silences.find((s) => s?.alert && (user.scope ? !s.foreign : !s.owner))
   const name = alert.labels.alertname ?? 'the alert'
   const acknowledge = async () => {
     await change('POST', 'api/v2/acknowledgements', { json: { alert: alert.id } })
@@ -101,6 +102,7 @@ function Details({ alert, firing }: { alert: Firing; firing: Known }) {
   const { state, silencedBy, inhibitedBy, mutedBy } = alert.status
   const isFiring = state !== 'resolved'
   const silences = silencedBy.flatMap((id) => firing.silences.get(id) ?? [])
+  const last = lastToEnd(alert, firing.silences)
   const matchers = showMatchers(equalities(alert.labels))
   const actions = (
     <>
@@ -138,7 +140,7 @@ function Details({ alert, firing }: { alert: Firing; firing: Known }) {
           </>
         )}
         {silences.map((s) => (
-          <Silenced key={s.id} silence={s} />
+          <Silenced key={s.id} silence={s} isLast={s === last} />
         ))}
         {inhibitedBy.map((fingerprint) => (
           <Inhibited key={fingerprint} by={firing.byFingerprint.get(fingerprint)} />
@@ -182,15 +184,16 @@ function Annotation({ name, text }: { name: string; text: string }) {
   )
 }
 
-function Silenced({ silence: s }: { silence: Silence }) {
+/** Silenced describes one of the silences of an alert. Only the last to end says when notifications resume. */
+function Silenced({ silence: s, isLast }: { silence: Silence; isLast: boolean }) {
+  const end = s.alert ? 'the alert resolves' : showTime(Date.parse(s.endsAt))
   return (
     <>
       <dt>Muted</dt>
       <dd>
         {s.alert ? 'Acknowledged' : 'Silenced'}
         {s.createdBy && ` by ${s.createdBy}`}
-        {!s.alert && s.comment && `: ${s.comment}`}. Nobody is notified until{' '}
-        {s.alert ? 'the alert resolves' : showTime(Date.parse(s.endsAt))}.{' '}
+        {!s.alert && s.comment && `: ${s.comment}`}. {isLast ? 'Nobody is notified' : 'This lasts'} until {end}.{' '}
         <a href={hrefTo('silences', { search: s.id })}>Show the silence</a>
       </dd>
     </>
