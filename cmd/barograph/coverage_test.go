@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -32,8 +33,11 @@ func TestCommandsReadTheCoverage(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var writes atomic.Int64
 			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-				_, _ = io.Copy(io.Discard, r.Body)
 				data := `{"resultType":"matrix","result":[{"metric":{},"values":[[1,"1"]]}]}`
+				if strings.HasPrefix(r.FormValue("query"), "count(timestamp(") { // There are no earlier results.
+					data = `{"resultType":"matrix","result":[]}`
+				}
+				_, _ = io.Copy(io.Discard, r.Body)
 				switch r.URL.Path {
 				case "/api/v1/write":
 					writes.Add(1)
