@@ -36,7 +36,7 @@ linters:
         - pattern: ^synctest\.Test$
           msg: use bubble.Test of storage/storagetest
         - pattern: \.(FormValue|PostFormValue|FormFile|ParseMultipartForm|MultipartReader|ReadForm)$
-          msg: it may write an upload to disk; use the request's URL, or form.Parse of storage/form
+          msg: it may write an upload to disk; use the request's URL, or form.Parse of storage/base/form
     govet:
       disable:
         - stdmethods # Iterators of Prometheus' kind have a Seek of their own.
@@ -66,7 +66,7 @@ linters:
         linters: [forbidigo]
       # The servers that tests set up get no uploads.
       - path: _test\.go
-        text: storage/form
+        text: storage/base/form
         linters: [forbidigo]
       # Folders of a run that is over.
       - path: ^(bench|cmd/dist)/

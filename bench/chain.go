@@ -6,7 +6,7 @@ import (
 
 	"github.com/google/pprof/profile"
 
-	"github.com/barograph-db/barograph/storage/tasks"
+	"github.com/barograph-db/barograph/storage/base/tasks"
 )
 
 // taskTree has the samples of a task in a CPU profile, and those of the tasks that it has started.

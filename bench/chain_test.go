@@ -6,7 +6,7 @@ import (
 	"github.com/google/pprof/profile"
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/storage/tasks"
+	"github.com/barograph-db/barograph/storage/base/tasks"
 )
 
 func TestLongestChain(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/completeness"
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
-	"github.com/barograph-db/barograph/storage/backoff"
+	"github.com/barograph-db/barograph/storage/base/backoff"
 )
 
 // downTimeout is how long a node must be down before CatchingUp stops waiting for it. It is long enough for a node that

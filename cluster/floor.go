@@ -6,11 +6,11 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/barograph-db/barograph/cluster/durable"
 	"github.com/barograph-db/barograph/cluster/gossip"
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cluster/upgrade"
+	"github.com/barograph-db/barograph/storage/base/durable"
 )
 
 // DescribeStart returns what this package's files in a data directory say about its age. It changes nothing.

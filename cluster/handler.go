@@ -9,8 +9,8 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cluster/upgrade"
-	"github.com/barograph-db/barograph/storage/envelope"
-	"github.com/barograph-db/barograph/storage/form"
+	"github.com/barograph-db/barograph/storage/base/envelope"
+	"github.com/barograph-db/barograph/storage/base/form"
 )
 
 // manager has the methods of Cluster that the handlers use.

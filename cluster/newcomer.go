@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/consensus"
-	"github.com/barograph-db/barograph/cluster/durable"
 	"github.com/barograph-db/barograph/cluster/placement"
-	"github.com/barograph-db/barograph/storage/diskfull"
+	"github.com/barograph-db/barograph/storage/base/diskfull"
+	"github.com/barograph-db/barograph/storage/base/durable"
 )
 
 // A node that starts empty is a newcomer until the cluster could lose another node. It may stand in for a predecessor whose

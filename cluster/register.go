@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/barograph-db/barograph/cluster/placement"
-	"github.com/barograph-db/barograph/storage/fields"
+	"github.com/barograph-db/barograph/storage/base/fields"
 )
 
 const (

@@ -6,8 +6,8 @@ import (
 	"os"
 	"slices"
 
-	"github.com/barograph-db/barograph/cluster/durable"
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/storage/base/durable"
 )
 
 // Each node computes itself which shards are spread (see placement.IsSpread). All are when the cluster is created, or

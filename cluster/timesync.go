@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/barograph-db/barograph/storage/backoff"
-	"github.com/barograph-db/barograph/storage/wallclock"
+	"github.com/barograph-db/barograph/storage/base/backoff"
+	"github.com/barograph-db/barograph/storage/base/wallclock"
 )
 
 // The cluster's time is the first of these that exists:

@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/storage/base/wallclock"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
-	"github.com/barograph-db/barograph/storage/wallclock"
 )
 
 func TestSettleTime(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/barograph-db/barograph/storage/excerpt"
+	"github.com/barograph-db/barograph/storage/base/excerpt"
 )
 
 // Rejection describes what was rejected for one reason.

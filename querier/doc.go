@@ -68,7 +68,7 @@
 //
 // # Panics
 //
-// A panic fails only its query (package storage/panics). Each goroutine of a query recovers, and so does a function whose caller must
+// A panic fails only its query (package storage/base/panics). Each goroutine of a query recovers, and so does a function whose caller must
 // still close a selection or wait for a goroutine. The execution then closes all its accounts. The error is final: no other replica is
 // asked, no region is left out, and Passes is false.
 //

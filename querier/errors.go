@@ -10,8 +10,8 @@ import (
 
 	"github.com/barograph-db/barograph/querier/fanout"
 	"github.com/barograph-db/barograph/querier/leaf"
+	"github.com/barograph-db/barograph/storage/base/panics"
 	"github.com/barograph-db/barograph/storage/coverage"
-	"github.com/barograph-db/barograph/storage/panics"
 )
 
 // Kind says who caused an error, and what a client may do about it. The HTTP API has one table from kinds to statuses.

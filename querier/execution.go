@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/querier/leaf/wire"
+	"github.com/barograph-db/barograph/storage/base/panics"
 	"github.com/barograph-db/barograph/storage/coverage"
-	"github.com/barograph-db/barograph/storage/panics"
 )
 
 // execution is one call of Instant or Range, with all its attempts. The accounts that are opened with its context belong to it.

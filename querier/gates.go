@@ -6,7 +6,7 @@ import (
 	"math"
 
 	"github.com/barograph-db/barograph/querier/leaf"
-	"github.com/barograph-db/barograph/storage/panics"
+	"github.com/barograph-db/barograph/storage/base/panics"
 )
 
 // maxRuleSlots limits each gate for rules, and thus the file of active queries.

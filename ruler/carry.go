@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"github.com/barograph-db/barograph/ruler/ledger"
-	"github.com/barograph-db/barograph/storage/backoff"
+	"github.com/barograph-db/barograph/storage/base/backoff"
 )
 
 // Carry adds the groups that this node had before it joined a cluster, with their state, to the cluster's ledger. It must be

@@ -8,7 +8,7 @@ import (
 	"github.com/prometheus/prometheus/util/strutil"
 
 	"github.com/barograph-db/barograph/ruler/rules"
-	"github.com/barograph-db/barograph/storage/fields"
+	"github.com/barograph-db/barograph/storage/base/fields"
 )
 
 // Link returns the path and the parameters of the page that shows the expression of an alert, and the alert with a LinkID.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/barograph-db/barograph/ruler"
 	"github.com/barograph-db/barograph/ruler/rules"
-	"github.com/barograph-db/barograph/storage/panics"
+	"github.com/barograph-db/barograph/storage/base/panics"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
 

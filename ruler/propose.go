@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/ruler/ledger"
-	"github.com/barograph-db/barograph/storage/backoff"
+	"github.com/barograph-db/barograph/storage/base/backoff"
 )
 
 const (

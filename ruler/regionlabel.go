@@ -9,7 +9,7 @@ import (
 
 	"github.com/barograph-db/barograph/ruler/alert"
 	"github.com/barograph-db/barograph/ruler/rules"
-	"github.com/barograph-db/barograph/storage/panics"
+	"github.com/barograph-db/barograph/storage/base/panics"
 )
 
 // The region label is added by global queries and is not stored. An expression that selects on it works in a query over all

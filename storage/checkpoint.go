@@ -7,8 +7,8 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/barograph-db/barograph/storage/base/zstdpool"
 	"github.com/barograph-db/barograph/storage/head"
-	"github.com/barograph-db/barograph/storage/zstdpool"
 )
 
 // A record of a checkpoint is a record of the head, compressed with zstd. After a flush it is mostly labels, which shrink to

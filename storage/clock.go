@@ -3,7 +3,7 @@ package storage
 import (
 	"time"
 
-	"github.com/barograph-db/barograph/storage/wallclock"
+	"github.com/barograph-db/barograph/storage/base/wallclock"
 )
 
 // Clock gives a DB the time, and says how far that can be trusted. Package wallclock has the implementation.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/storage/base/wallclock"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
-	"github.com/barograph-db/barograph/storage/wallclock"
 )
 
 const twoMonths = 60 * 24 * time.Hour

@@ -16,9 +16,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/barograph-db/barograph/storage/base/diskfull"
 	"github.com/barograph-db/barograph/storage/block"
 	"github.com/barograph-db/barograph/storage/changes"
-	"github.com/barograph-db/barograph/storage/diskfull"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/head"
 	"github.com/barograph-db/barograph/storage/keys"

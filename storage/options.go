@@ -8,8 +8,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/barograph-db/barograph/storage/base/wallclock"
 	"github.com/barograph-db/barograph/storage/wal"
-	"github.com/barograph-db/barograph/storage/wallclock"
 )
 
 // Options of a DB. The zero value works.

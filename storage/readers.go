@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/barograph-db/barograph/storage/panics"
-	"github.com/barograph-db/barograph/storage/tasks"
+	"github.com/barograph-db/barograph/storage/base/panics"
+	"github.com/barograph-db/barograph/storage/base/tasks"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/barograph-db/barograph/storage/diskfull"
+	"github.com/barograph-db/barograph/storage/base/diskfull"
 )
 
 // madeFile is a file in the store of a snapshot with the time of the snapshot; Pebble ignores it. So a store that was

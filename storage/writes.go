@@ -7,8 +7,8 @@ import (
 	"os"
 	"time"
 
+	"github.com/barograph-db/barograph/storage/base/diskfull"
 	"github.com/barograph-db/barograph/storage/changes"
-	"github.com/barograph-db/barograph/storage/diskfull"
 )
 
 // writesFile has the log of writes that release 0.4.0 has saved at a clean stop.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/prometheus/common/model"
 
-	"github.com/barograph-db/barograph/storage/textfile"
+	"github.com/barograph-db/barograph/storage/base/textfile"
 )
 
 type dashboard struct {

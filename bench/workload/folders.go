@@ -10,8 +10,8 @@ import (
 
 	"github.com/prometheus/prometheus/promql/parser"
 
-	"github.com/barograph-db/barograph/storage/textfile"
-	"github.com/barograph-db/barograph/storage/yamlfile"
+	"github.com/barograph-db/barograph/storage/base/textfile"
+	"github.com/barograph-db/barograph/storage/base/yamlfile"
 )
 
 const maxFileBytes = 64 << 20

@@ -3,7 +3,7 @@ package workload
 import (
 	"cmp"
 
-	"github.com/barograph-db/barograph/storage/yamlfile"
+	"github.com/barograph-db/barograph/storage/base/yamlfile"
 )
 
 // ruleDocument is a rule file, a PrometheusRule manifest, or a list of manifests as kubectl prints it.

@@ -19,7 +19,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/barograph-db/barograph/cluster/placement"
-	"github.com/barograph-db/barograph/storage/diskfull"
+	"github.com/barograph-db/barograph/storage/base/diskfull"
 	"github.com/barograph-db/barograph/storage/storagetest/crashfs"
 )
 

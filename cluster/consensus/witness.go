@@ -10,8 +10,8 @@ import (
 	"github.com/cespare/xxhash/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/barograph-db/barograph/storage/diskfull"
-	"github.com/barograph-db/barograph/storage/fields"
+	"github.com/barograph-db/barograph/storage/base/diskfull"
+	"github.com/barograph-db/barograph/storage/base/fields"
 )
 
 // witness is a file with the number of writes that the store has acknowledged. Pebble regards the first incomplete

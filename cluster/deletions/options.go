@@ -6,8 +6,8 @@ import (
 	"log/slog"
 
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/storage/base/wallclock"
 	"github.com/barograph-db/barograph/storage/series"
-	"github.com/barograph-db/barograph/storage/wallclock"
 )
 
 // Options of a Deleter. Only Cleanups, Replay and Logger are optional.

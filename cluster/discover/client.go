@@ -7,7 +7,7 @@ import (
 	"github.com/prometheus/common/config"
 	"github.com/prometheus/prometheus/discovery"
 
-	"github.com/barograph-db/barograph/storage/secretfile"
+	"github.com/barograph-db/barograph/storage/base/secretfile"
 )
 
 // withSafeClient returns the configuration with the contents of those files of passwords and tokens that the library would

@@ -13,7 +13,7 @@ import (
 	"github.com/prometheus/prometheus/discovery/targetgroup"
 
 	_ "github.com/barograph-db/barograph/cluster/discover/kinds" // needed to decode configurations
-	"github.com/barograph-db/barograph/storage/backoff"
+	"github.com/barograph-db/barograph/storage/base/backoff"
 )
 
 // Options of a discovery.

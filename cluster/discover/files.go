@@ -13,8 +13,8 @@ import (
 
 	"github.com/prometheus/prometheus/discovery/targetgroup"
 
-	"github.com/barograph-db/barograph/storage/textfile"
-	"github.com/barograph-db/barograph/storage/yamlfile"
+	"github.com/barograph-db/barograph/storage/base/textfile"
+	"github.com/barograph-db/barograph/storage/base/yamlfile"
 )
 
 // pollTargets is the polling interval for files of targets.

@@ -15,8 +15,8 @@ import (
 	"github.com/prometheus/prometheus/discovery/targetgroup"
 	yamlv2 "go.yaml.in/yaml/v2"
 
-	"github.com/barograph-db/barograph/storage/textfile"
-	"github.com/barograph-db/barograph/storage/yamlfile"
+	"github.com/barograph-db/barograph/storage/base/textfile"
+	"github.com/barograph-db/barograph/storage/base/yamlfile"
 )
 
 // maxTargetFile is the largest file of targets.

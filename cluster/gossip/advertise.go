@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/barograph-db/barograph/storage/backoff"
+	"github.com/barograph-db/barograph/storage/base/backoff"
 )
 
 // localAddress is an address of one of the machine's interfaces.

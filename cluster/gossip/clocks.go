@@ -7,7 +7,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/barograph-db/barograph/cluster/placement"
-	"github.com/barograph-db/barograph/storage/wallclock"
+	"github.com/barograph-db/barograph/storage/base/wallclock"
 )
 
 // AckPayload returns the time by this node's clock. It is sent with the answer to a probe.

@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/barograph-db/barograph/cluster/placement"
-	"github.com/barograph-db/barograph/storage/backoff"
+	"github.com/barograph-db/barograph/storage/base/backoff"
 )
 
 // Address is where a node was reached. It has no host name, so it works without DNS.

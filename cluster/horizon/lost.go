@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/barograph-db/barograph/storage/backoff"
+	"github.com/barograph-db/barograph/storage/base/backoff"
 	"github.com/barograph-db/barograph/storage/series"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cluster/rpc"
-	"github.com/barograph-db/barograph/storage/backoff"
+	"github.com/barograph-db/barograph/storage/base/backoff"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 
 	promconfig "github.com/prometheus/common/config"
 
-	"github.com/barograph-db/barograph/storage/secretfile"
+	"github.com/barograph-db/barograph/storage/base/secretfile"
 )
 
 // DialFunc opens a TCP connection.

@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/barograph-db/barograph/storage/redact"
+	"github.com/barograph-db/barograph/storage/base/redact"
 )
 
 const (

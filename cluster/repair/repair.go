@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/barograph-db/barograph/cluster/durable"
+	"github.com/barograph-db/barograph/storage/base/durable"
 )
 
 const (

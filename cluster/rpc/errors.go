@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/barograph-db/barograph/storage/excerpt"
+	"github.com/barograph-db/barograph/storage/base/excerpt"
 )
 
 // Code is the kind of error with which a request has ended.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"net"
 
-	"github.com/barograph-db/barograph/storage/backoff"
+	"github.com/barograph-db/barograph/storage/base/backoff"
 )
 
 // accept accepts connections until ctx is done or the listener is closed.

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/barograph-db/barograph/storage/backoff"
+	"github.com/barograph-db/barograph/storage/base/backoff"
 )
 
 // DefaultRate is the default of New, in bytes a second.

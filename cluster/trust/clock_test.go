@@ -10,8 +10,8 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/trust"
 	"github.com/barograph-db/barograph/cluster/trust/trusttest"
+	"github.com/barograph-db/barograph/storage/base/wallclock"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
-	"github.com/barograph-db/barograph/storage/wallclock"
 )
 
 func TestHandshakeUsesTheClustersTime(t *testing.T) {

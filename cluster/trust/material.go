@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/barograph-db/barograph/storage/textfile"
+	"github.com/barograph-db/barograph/storage/base/textfile"
 )
 
 // maxFile is the maximum size of a file in bytes.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/barograph-db/barograph/storage/wallclock"
+	"github.com/barograph-db/barograph/storage/base/wallclock"
 )
 
 // Options of a Store. With the zero value, nothing is encrypted.

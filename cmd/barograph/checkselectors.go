@@ -12,9 +12,9 @@ import (
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/querier/selectors"
 	"github.com/barograph-db/barograph/ruler/rules"
+	"github.com/barograph-db/barograph/storage/base/httpretry"
+	"github.com/barograph-db/barograph/storage/base/textfile"
 	"github.com/barograph-db/barograph/storage/coverage"
-	"github.com/barograph-db/barograph/storage/httpretry"
-	"github.com/barograph-db/barograph/storage/textfile"
 )
 
 const (

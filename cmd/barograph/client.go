@@ -11,8 +11,8 @@ import (
 	"github.com/prometheus/common/config"
 
 	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
-	"github.com/barograph-db/barograph/storage/redact"
-	"github.com/barograph-db/barograph/storage/yamlfile"
+	"github.com/barograph-db/barograph/storage/base/redact"
+	"github.com/barograph-db/barograph/storage/base/yamlfile"
 )
 
 // target is the server that a command connects to.

@@ -22,9 +22,9 @@ import (
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
 	"github.com/barograph-db/barograph/cmd/barograph/problems"
+	"github.com/barograph-db/barograph/storage/base/envelope"
+	"github.com/barograph-db/barograph/storage/base/httpretry"
 	"github.com/barograph-db/barograph/storage/coverage"
-	"github.com/barograph-db/barograph/storage/envelope"
-	"github.com/barograph-db/barograph/storage/httpretry"
 )
 
 // clusterClient requests the status of a cluster from a node.

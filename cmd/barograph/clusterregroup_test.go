@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster"
-	"github.com/barograph-db/barograph/storage/envelope"
+	"github.com/barograph-db/barograph/storage/base/envelope"
 )
 
 func TestRegroupCommand(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"github.com/barograph-db/barograph/cmd/barograph/compare"
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/querier/selectors"
-	"github.com/barograph-db/barograph/storage/textfile"
+	"github.com/barograph-db/barograph/storage/base/textfile"
 )
 
 // compareFlags is the command line of compare.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/prometheus/common/config"
 
-	"github.com/barograph-db/barograph/storage/httpretry"
+	"github.com/barograph-db/barograph/storage/base/httpretry"
 )
 
 // The environment variables of the client commands. Flags take precedence.

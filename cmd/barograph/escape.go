@@ -6,7 +6,7 @@ import (
 
 	"golang.org/x/term"
 
-	"github.com/barograph-db/barograph/storage/printable"
+	"github.com/barograph-db/barograph/storage/base/printable"
 )
 
 // escape makes a value safe to print within one line or table cell.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/storage/printable"
+	"github.com/barograph-db/barograph/storage/base/printable"
 )
 
 func TestEscape(t *testing.T) {

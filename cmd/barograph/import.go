@@ -18,8 +18,8 @@ import (
 	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
 	"github.com/barograph-db/barograph/cmd/barograph/dirimport"
 	"github.com/barograph-db/barograph/ingest/bulk"
-	"github.com/barograph-db/barograph/storage/httpretry"
-	"github.com/barograph-db/barograph/storage/textfile"
+	"github.com/barograph-db/barograph/storage/base/httpretry"
+	"github.com/barograph-db/barograph/storage/base/textfile"
 )
 
 func importCommand(app *kingpin.Application) command {

@@ -14,9 +14,9 @@ import (
 	"github.com/barograph-db/barograph/cmd/barograph/dirimport"
 	"github.com/barograph-db/barograph/ingest/bulk"
 	"github.com/barograph-db/barograph/ingest/textimport"
+	"github.com/barograph-db/barograph/storage/base/textfile"
 	"github.com/barograph-db/barograph/storage/scope"
 	"github.com/barograph-db/barograph/storage/series"
-	"github.com/barograph-db/barograph/storage/textfile"
 )
 
 var errEndedEarly = errors.New("the upload has ended early, so the samples from before yesterday were not sent")

@@ -25,8 +25,8 @@ import (
 
 	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
 	"github.com/barograph-db/barograph/ingest/intake"
-	"github.com/barograph-db/barograph/storage/httpretry"
-	"github.com/barograph-db/barograph/storage/textfile"
+	"github.com/barograph-db/barograph/storage/base/httpretry"
+	"github.com/barograph-db/barograph/storage/base/textfile"
 )
 
 // maxGroupsFile is the largest response of a Pushgateway that can be imported.

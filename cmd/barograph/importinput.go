@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"github.com/barograph-db/barograph/cmd/barograph/export"
-	"github.com/barograph-db/barograph/storage/textfile"
+	"github.com/barograph-db/barograph/storage/base/textfile"
 )
 
 // inputKind is what the arguments of import name.

@@ -14,10 +14,10 @@ import (
 
 	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
 	"github.com/barograph-db/barograph/ingest/textimport"
-	"github.com/barograph-db/barograph/storage/backoff"
-	"github.com/barograph-db/barograph/storage/envelope"
-	"github.com/barograph-db/barograph/storage/httpretry"
-	"github.com/barograph-db/barograph/storage/textfile"
+	"github.com/barograph-db/barograph/storage/base/backoff"
+	"github.com/barograph-db/barograph/storage/base/envelope"
+	"github.com/barograph-db/barograph/storage/base/httpretry"
+	"github.com/barograph-db/barograph/storage/base/textfile"
 )
 
 // partBytes is half of the body that nginx accepts by default.

@@ -15,8 +15,8 @@ import (
 	_ "github.com/barograph-db/barograph/cmd/barograph/hangup" // ignores SIGHUP until serve handles it
 	"github.com/barograph-db/barograph/cmd/barograph/promflags"
 	"github.com/barograph-db/barograph/cmd/internal/buildversion"
-	"github.com/barograph-db/barograph/storage/filemode"
-	"github.com/barograph-db/barograph/storage/printable"
+	"github.com/barograph-db/barograph/storage/base/filemode"
+	"github.com/barograph-db/barograph/storage/base/printable"
 )
 
 func main() {

@@ -18,8 +18,8 @@ import (
 	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
 	"github.com/barograph-db/barograph/ingest/intake"
 	"github.com/barograph-db/barograph/ingest/remotewrite"
-	"github.com/barograph-db/barograph/storage/backoff"
-	"github.com/barograph-db/barograph/storage/httpretry"
+	"github.com/barograph-db/barograph/storage/base/backoff"
+	"github.com/barograph-db/barograph/storage/base/httpretry"
 )
 
 // rulesNode is the server that rules are evaluated against. It is read by queries, and written to by remote

@@ -18,7 +18,7 @@ import (
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/container"
 	"github.com/barograph-db/barograph/cmd/barograph/node"
-	"github.com/barograph-db/barograph/storage/redact"
+	"github.com/barograph-db/barograph/storage/base/redact"
 )
 
 // One in mutexProfileFraction waits for a lock is recorded for /debug/pprof/mutex.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/barograph-db/barograph/storage/excerpt"
+	"github.com/barograph-db/barograph/storage/base/excerpt"
 )
 
 // The limits of a reason.

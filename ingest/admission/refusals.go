@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/barograph-db/barograph/storage/backoff"
+	"github.com/barograph-db/barograph/storage/base/backoff"
 )
 
 // DelayRefusals wraps a handler of clients' writes. While requests are queued, a response with Retry-After is sent only when

@@ -19,9 +19,9 @@ import (
 	"unicode"
 
 	"github.com/barograph-db/barograph/ingest"
-	"github.com/barograph-db/barograph/storage/envelope"
-	"github.com/barograph-db/barograph/storage/httpretry"
-	"github.com/barograph-db/barograph/storage/redact"
+	"github.com/barograph-db/barograph/storage/base/envelope"
+	"github.com/barograph-db/barograph/storage/base/httpretry"
+	"github.com/barograph-db/barograph/storage/base/redact"
 )
 
 // ErrUnsupported is returned if the server has no endpoint for chunks.

@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/ingest"
-	"github.com/barograph-db/barograph/storage/backoff"
+	"github.com/barograph-db/barograph/storage/base/backoff"
+	"github.com/barograph-db/barograph/storage/base/httpretry"
 	"github.com/barograph-db/barograph/storage/bundle"
 	"github.com/barograph-db/barograph/storage/chunk"
-	"github.com/barograph-db/barograph/storage/httpretry"
 )
 
 const (

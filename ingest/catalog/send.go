@@ -13,8 +13,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/barograph-db/barograph/storage/backoff"
-	"github.com/barograph-db/barograph/storage/httpretry"
+	"github.com/barograph-db/barograph/storage/base/backoff"
+	"github.com/barograph-db/barograph/storage/base/httpretry"
 )
 
 // Path is where a node imports a catalog, below its URL.

@@ -7,7 +7,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/barograph-db/barograph/storage/fields"
+	"github.com/barograph-db/barograph/storage/base/fields"
 )
 
 // docs/formats/dedup.md defines the encoding of commands, answers and snapshots.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/barograph-db/barograph/storage/base/wallclock"
 	"github.com/barograph-db/barograph/storage/scope"
-	"github.com/barograph-db/barograph/storage/wallclock"
 )
 
 // Options of Elections. Propose must be given.

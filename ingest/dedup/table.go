@@ -4,7 +4,7 @@ import (
 	"errors"
 	"sync"
 
-	"github.com/barograph-db/barograph/storage/fields"
+	"github.com/barograph-db/barograph/storage/base/fields"
 )
 
 // StateName is the name of the Table in the replicated state of a cluster.

@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/storage/base/fields"
 	"github.com/barograph-db/barograph/storage/changes"
-	"github.com/barograph-db/barograph/storage/fields"
 )
 
 const stampVersion = 1

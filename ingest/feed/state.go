@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/barograph-db/barograph/storage/fields"
+	"github.com/barograph-db/barograph/storage/base/fields"
 )
 
 const stateVersion = 1

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/barograph-db/barograph/ingest"
-	"github.com/barograph-db/barograph/storage/fields"
+	"github.com/barograph-db/barograph/storage/base/fields"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/series"
 )

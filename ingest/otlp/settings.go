@@ -9,7 +9,7 @@ import (
 	"github.com/prometheus/otlptranslator"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/barograph-db/barograph/storage/yamlfile"
+	"github.com/barograph-db/barograph/storage/base/yamlfile"
 )
 
 // Settings are the section `otlp` of prometheus.yml: how metrics and attributes become series and labels. They are

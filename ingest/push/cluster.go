@@ -17,7 +17,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/push/internal/forward"
 	"github.com/barograph-db/barograph/ingest/share"
 	"github.com/barograph-db/barograph/ingest/share/lists"
-	"github.com/barograph-db/barograph/storage/backoff"
+	"github.com/barograph-db/barograph/storage/base/backoff"
 	"github.com/barograph-db/barograph/storage/scope"
 )
 

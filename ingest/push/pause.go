@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/barograph-db/barograph/storage/backoff"
+	"github.com/barograph-db/barograph/storage/base/backoff"
 )
 
 // paused reports whether repeats must wait, because stored values are being corrected. After a pause, it has all groups reloaded.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/ingest/exposition"
-	"github.com/barograph-db/barograph/storage/backoff"
+	"github.com/barograph-db/barograph/storage/base/backoff"
 )
 
 // handoverTime is how long a node remembers the series of a target that another node has taken over. The target may be

@@ -8,8 +8,8 @@ import (
 
 	"github.com/prometheus/common/promslog"
 
-	"github.com/barograph-db/barograph/storage/filemode"
-	"github.com/barograph-db/barograph/storage/printable"
+	"github.com/barograph-db/barograph/storage/base/filemode"
+	"github.com/barograph-db/barograph/storage/base/printable"
 )
 
 // failureLogs are the open files of scrape_failure_log_file. A reload reopens them, so that they can be rotated.

@@ -13,7 +13,7 @@ import (
 	"github.com/prometheus/common/config"
 
 	"github.com/barograph-db/barograph/ingest/scrape/job"
-	"github.com/barograph-db/barograph/storage/secretfile"
+	"github.com/barograph-db/barograph/storage/base/secretfile"
 )
 
 // client scrapes the targets of one job.

@@ -5,9 +5,9 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
-	"github.com/barograph-db/barograph/storage/fields"
+	"github.com/barograph-db/barograph/storage/base/fields"
+	"github.com/barograph-db/barograph/storage/base/zstdpool"
 	"github.com/barograph-db/barograph/storage/frame"
-	"github.com/barograph-db/barograph/storage/zstdpool"
 )
 
 // The shape of a frame is the indexes, timestamps and start timestamps of its float samples.

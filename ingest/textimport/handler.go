@@ -12,9 +12,9 @@ import (
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/intake"
 	"github.com/barograph-db/barograph/ingest/relabeling"
-	"github.com/barograph-db/barograph/storage/envelope"
+	"github.com/barograph-db/barograph/storage/base/envelope"
+	"github.com/barograph-db/barograph/storage/base/textfile"
 	"github.com/barograph-db/barograph/storage/expiry"
-	"github.com/barograph-db/barograph/storage/textfile"
 )
 
 // Handler serves imports.

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/querier"
+	"github.com/barograph-db/barograph/storage/base/panics"
 	"github.com/barograph-db/barograph/storage/coverage"
-	"github.com/barograph-db/barograph/storage/panics"
 )
 
 // API answers Prometheus' HTTP API. Its handlers are reached through Routes or Register.

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/barograph-db/barograph/querier"
-	"github.com/barograph-db/barograph/storage/excerpt"
+	"github.com/barograph-db/barograph/storage/base/excerpt"
 )
 
 // maxHeaderExcerpt is how much is kept of a header that names a client.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/querier/api"
-	"github.com/barograph-db/barograph/storage/panics"
+	"github.com/barograph-db/barograph/storage/base/panics"
 )
 
 // Each kind of read panics in the store, and then in the handler, after it has taken memory for a series.

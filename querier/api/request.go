@@ -18,7 +18,7 @@ import (
 	"github.com/prometheus/prometheus/model/timestamp"
 
 	"github.com/barograph-db/barograph/querier"
-	"github.com/barograph-db/barograph/storage/form"
+	"github.com/barograph-db/barograph/storage/base/form"
 )
 
 // The earliest and the latest time. Clients send these exact strings for "everything", although they lie beyond the

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/barograph-db/barograph/storage/panics"
-	"github.com/barograph-db/barograph/storage/tasks"
+	"github.com/barograph-db/barograph/storage/base/panics"
+	"github.com/barograph-db/barograph/storage/base/tasks"
 )
 
 // Helpers are the extra goroutines for the slices, batches and pieces of all queries of a node, so that these don't each start one for

@@ -3,9 +3,9 @@ package eval
 import (
 	"bytes"
 
+	"github.com/barograph-db/barograph/storage/base/tasks"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
-	"github.com/barograph-db/barograph/storage/tasks"
 )
 
 // Listing a series takes as long as evaluating a rule for it, mostly for cache misses. So each idle worker lists a range of a large

@@ -9,9 +9,9 @@ import (
 	"github.com/prometheus/prometheus/util/annotations"
 
 	"github.com/barograph-db/barograph/querier/partial"
+	"github.com/barograph-db/barograph/storage/base/panics"
+	"github.com/barograph-db/barograph/storage/base/tasks"
 	"github.com/barograph-db/barograph/storage/chunk"
-	"github.com/barograph-db/barograph/storage/panics"
-	"github.com/barograph-db/barograph/storage/tasks"
 )
 
 // Params of one run.

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/barograph-db/barograph/querier/eval"
-	"github.com/barograph-db/barograph/storage/panics"
+	"github.com/barograph-db/barograph/storage/base/panics"
 )
 
 // ErrUnchanging is returned by a store that does not track changes.

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/barograph-db/barograph/storage/fields"
+	"github.com/barograph-db/barograph/storage/base/fields"
 )
 
 // version of the messages between regions: see the package documentation.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/barograph-db/barograph/storage/redact"
+	"github.com/barograph-db/barograph/storage/base/redact"
 	"github.com/barograph-db/barograph/storage/scope"
 )
 

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/barograph-db/barograph/storage/fields"
+	"github.com/barograph-db/barograph/storage/base/fields"
 )
 
 // StateName is the name of State in the replicated state of a cluster.

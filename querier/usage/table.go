@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/barograph-db/barograph/querier/selectors"
-	"github.com/barograph-db/barograph/storage/fields"
+	"github.com/barograph-db/barograph/storage/base/fields"
 )
 
 const (

@@ -18,7 +18,7 @@ import (
 	"github.com/prometheus/prometheus/template"
 
 	"github.com/barograph-db/barograph/ruler/rules"
-	"github.com/barograph-db/barograph/storage/excerpt"
+	"github.com/barograph-db/barograph/storage/base/excerpt"
 	"github.com/barograph-db/barograph/storage/series"
 )
 

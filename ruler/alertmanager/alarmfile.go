@@ -13,8 +13,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/prometheus/common/model"
 
-	"github.com/barograph-db/barograph/cluster/durable"
 	"github.com/barograph-db/barograph/ruler/alertmanager/state"
+	"github.com/barograph-db/barograph/storage/base/durable"
 )
 
 // A restart is the usual cure for the cause of an alarm, so a node saves the alarms whose ends it has yet to send. The disk may be

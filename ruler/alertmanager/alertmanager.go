@@ -11,8 +11,8 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/vote"
 	"github.com/barograph-db/barograph/ruler/alertmanager/state"
+	"github.com/barograph-db/barograph/storage/base/secretfile"
 	"github.com/barograph-db/barograph/storage/scope"
-	"github.com/barograph-db/barograph/storage/secretfile"
 )
 
 // Alertmanager is one node's part in sending notifications. Call New, then Attach, and then Run. WatchAlarms (once), Reload,

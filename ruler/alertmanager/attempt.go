@@ -10,7 +10,7 @@ import (
 	"github.com/barograph-db/barograph/ruler/alertmanager/robot"
 	"github.com/barograph-db/barograph/ruler/alertmanager/state"
 	"github.com/barograph-db/barograph/ruler/rules"
-	"github.com/barograph-db/barograph/storage/backoff"
+	"github.com/barograph-db/barograph/storage/base/backoff"
 )
 
 var retryBackoff = backoff.Policy{Initial: time.Second, Max: 30 * time.Second, Jitter: 0.25}

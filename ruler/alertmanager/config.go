@@ -27,8 +27,8 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/barograph-db/barograph/ruler/alertmanager/robot"
-	"github.com/barograph-db/barograph/storage/secretfile"
-	"github.com/barograph-db/barograph/storage/yamlfile"
+	"github.com/barograph-db/barograph/storage/base/secretfile"
+	"github.com/barograph-db/barograph/storage/base/yamlfile"
 )
 
 // shared is what all configurations of a node have in common.

@@ -16,8 +16,8 @@ import (
 	"github.com/barograph-db/barograph/ruler"
 	"github.com/barograph-db/barograph/ruler/alertmanager/state"
 	"github.com/barograph-db/barograph/ruler/ledger"
+	"github.com/barograph-db/barograph/storage/base/wallclock"
 	"github.com/barograph-db/barograph/storage/scope"
-	"github.com/barograph-db/barograph/storage/wallclock"
 )
 
 // Options of an Alertmanager. Only File and ExternalURL are required.

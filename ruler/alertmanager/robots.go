@@ -15,8 +15,8 @@ import (
 
 	"github.com/barograph-db/barograph/ruler/alertmanager/robot"
 	"github.com/barograph-db/barograph/ruler/alertmanager/state"
-	"github.com/barograph-db/barograph/storage/secretfile"
-	"github.com/barograph-db/barograph/storage/yamlfile"
+	"github.com/barograph-db/barograph/storage/base/secretfile"
+	"github.com/barograph-db/barograph/storage/base/yamlfile"
 )
 
 // The default templates of robots. They read well both as Markdown and as plain text.

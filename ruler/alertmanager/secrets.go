@@ -6,9 +6,9 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/barograph-db/barograph/storage/redact"
-	"github.com/barograph-db/barograph/storage/secretfile"
-	"github.com/barograph-db/barograph/storage/yamlfile"
+	"github.com/barograph-db/barograph/storage/base/redact"
+	"github.com/barograph-db/barograph/storage/base/secretfile"
+	"github.com/barograph-db/barograph/storage/base/yamlfile"
 )
 
 // secrets are the credentials and URLs of a configuration. Errors quote them, and all readers can see errors.

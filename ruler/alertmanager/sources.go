@@ -12,9 +12,9 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/barograph-db/barograph/cluster/durable"
-	"github.com/barograph-db/barograph/storage/diskfull"
-	"github.com/barograph-db/barograph/storage/textfile"
+	"github.com/barograph-db/barograph/storage/base/diskfull"
+	"github.com/barograph-db/barograph/storage/base/durable"
+	"github.com/barograph-db/barograph/storage/base/textfile"
 )
 
 const (

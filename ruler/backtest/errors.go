@@ -8,7 +8,7 @@ import (
 
 	"github.com/barograph-db/barograph/ruler"
 	"github.com/barograph-db/barograph/ruler/alert"
-	"github.com/barograph-db/barograph/storage/panics"
+	"github.com/barograph-db/barograph/storage/base/panics"
 )
 
 // refusal is an error with its HTTP status, its errorType in the API, and its outcome in metrics.

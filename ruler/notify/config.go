@@ -15,8 +15,8 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/discover"
 	"github.com/barograph-db/barograph/cluster/discover/kinds"
-	"github.com/barograph-db/barograph/storage/redact"
-	"github.com/barograph-db/barograph/storage/yamlfile"
+	"github.com/barograph-db/barograph/storage/base/redact"
+	"github.com/barograph-db/barograph/storage/base/yamlfile"
 )
 
 // Config is the section `alerting` of prometheus.yml.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/prometheus/common/config"
 
-	"github.com/barograph-db/barograph/storage/redact"
-	"github.com/barograph-db/barograph/storage/secretfile"
+	"github.com/barograph-db/barograph/storage/base/redact"
+	"github.com/barograph-db/barograph/storage/base/secretfile"
 )
 
 // Limits for reading a response: for its text, and for draining it so that the connection can be reused.

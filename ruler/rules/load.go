@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/barograph-db/barograph/storage/textfile"
-	"github.com/barograph-db/barograph/storage/yamlfile"
+	"github.com/barograph-db/barograph/storage/base/textfile"
+	"github.com/barograph-db/barograph/storage/base/yamlfile"
 )
 
 // maxFiles limits the number of files that patterns may match.

@@ -11,7 +11,7 @@ import (
 	"github.com/prometheus/prometheus/promql/parser"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/barograph-db/barograph/storage/yamlfile"
+	"github.com/barograph-db/barograph/storage/base/yamlfile"
 )
 
 // Options for parsing.

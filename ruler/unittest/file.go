@@ -12,8 +12,8 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/barograph-db/barograph/storage/textfile"
-	"github.com/barograph-db/barograph/storage/yamlfile"
+	"github.com/barograph-db/barograph/storage/base/textfile"
+	"github.com/barograph-db/barograph/storage/base/yamlfile"
 )
 
 // maxBytes limits the size of a test file.

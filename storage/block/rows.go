@@ -6,7 +6,7 @@ import (
 	mathbits "math/bits"
 	"slices"
 
-	"github.com/barograph-db/barograph/storage/fields"
+	"github.com/barograph-db/barograph/storage/base/fields"
 )
 
 // rowsPerBlock is the number of label rows in a block, which is decoded as a whole even for a single series.

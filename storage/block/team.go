@@ -3,7 +3,7 @@ package block
 import (
 	"sync/atomic"
 
-	"github.com/barograph-db/barograph/storage/tasks"
+	"github.com/barograph-db/barograph/storage/base/tasks"
 )
 
 // minRowsToRead fill several blocks, so that few of these are read by two workers.

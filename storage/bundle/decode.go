@@ -7,10 +7,10 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/barograph-db/barograph/storage/base/fields"
+	"github.com/barograph-db/barograph/storage/base/zstdpool"
 	"github.com/barograph-db/barograph/storage/chunk"
-	"github.com/barograph-db/barograph/storage/fields"
 	"github.com/barograph-db/barograph/storage/series"
-	"github.com/barograph-db/barograph/storage/zstdpool"
 )
 
 var (

@@ -6,7 +6,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/barograph-db/barograph/storage/fields"
+	"github.com/barograph-db/barograph/storage/base/fields"
 )
 
 const version = 1

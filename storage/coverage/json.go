@@ -7,7 +7,7 @@ import (
 	"math"
 	"math/bits"
 
-	"github.com/barograph-db/barograph/storage/excerpt"
+	"github.com/barograph-db/barograph/storage/base/excerpt"
 	"github.com/barograph-db/barograph/storage/series"
 )
 

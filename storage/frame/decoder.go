@@ -4,8 +4,8 @@ import (
 	"encoding/binary"
 	"sync"
 
-	"github.com/barograph-db/barograph/storage/fields"
-	"github.com/barograph-db/barograph/storage/zstdpool"
+	"github.com/barograph-db/barograph/storage/base/fields"
+	"github.com/barograph-db/barograph/storage/base/zstdpool"
 )
 
 var decompressor = zstdpool.Decoder(MaxBytes)

@@ -8,10 +8,10 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2"
 
+	"github.com/barograph-db/barograph/storage/base/tasks"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/index"
 	"github.com/barograph-db/barograph/storage/series"
-	"github.com/barograph-db/barograph/storage/tasks"
 )
 
 // Select returns the matching series that have samples in the time range, sorted by series.Compare, with their chunks that

@@ -4,8 +4,8 @@ import (
 	"encoding/binary"
 	"hash/crc32"
 
+	"github.com/barograph-db/barograph/storage/base/fields"
 	"github.com/barograph-db/barograph/storage/chunk"
-	"github.com/barograph-db/barograph/storage/fields"
 	"github.com/barograph-db/barograph/storage/series"
 )
 

@@ -4,8 +4,8 @@ import (
 	"math/bits"
 	"slices"
 
+	"github.com/barograph-db/barograph/storage/base/tasks"
 	"github.com/barograph-db/barograph/storage/chunk"
-	"github.com/barograph-db/barograph/storage/tasks"
 )
 
 // sorted returns the series of several workers in the order of series.Compare. Fingerprints are evenly distributed, so their

@@ -10,7 +10,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/value"
 
-	"github.com/barograph-db/barograph/storage/tasks"
+	"github.com/barograph-db/barograph/storage/base/tasks"
 )
 
 // Fingerprint is xxHash64 of the canonical label bytes of a series.

@@ -11,7 +11,7 @@ import (
 	_ "github.com/prometheus/prometheus/discovery/http"   // http_sd_configs
 	"go.yaml.in/yaml/v3"
 
-	"github.com/barograph-db/barograph/storage/yamlfile"
+	"github.com/barograph-db/barograph/storage/base/yamlfile"
 )
 
 const suffix = "_sd_configs"

@@ -8,7 +8,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/barograph-db/barograph/cmd/barograph/access/oidc"
-	"github.com/barograph-db/barograph/storage/yamlfile"
+	"github.com/barograph-db/barograph/storage/base/yamlfile"
 )
 
 // JWTSection is barograph.access.jwt. It is kept as it was written, since it has Prometheus' HTTP client settings, which need

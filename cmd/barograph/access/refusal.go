@@ -7,7 +7,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"github.com/barograph-db/barograph/storage/envelope"
+	"github.com/barograph-db/barograph/storage/base/envelope"
 )
 
 // reason is why a request is refused.

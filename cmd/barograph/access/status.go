@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/barograph-db/barograph/storage/envelope"
+	"github.com/barograph-db/barograph/storage/base/envelope"
 	"github.com/barograph-db/barograph/storage/scope"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"github.com/prometheus/client_golang/api"
 
+	"github.com/barograph-db/barograph/storage/base/httpretry"
 	"github.com/barograph-db/barograph/storage/coverage"
-	"github.com/barograph-db/barograph/storage/httpretry"
 )
 
 // Recorder keeps the last response, of which Prometheus' library returns only a part. It is not safe for concurrent use.

@@ -6,8 +6,8 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/barograph-db/barograph/storage/envelope"
-	"github.com/barograph-db/barograph/storage/httpretry"
+	"github.com/barograph-db/barograph/storage/base/envelope"
+	"github.com/barograph-db/barograph/storage/base/httpretry"
 )
 
 // Response is a response whose body has been read.

@@ -9,8 +9,8 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/barograph-db/barograph/storage/excerpt"
-	"github.com/barograph-db/barograph/storage/form"
+	"github.com/barograph-db/barograph/storage/base/excerpt"
+	"github.com/barograph-db/barograph/storage/base/form"
 )
 
 // action describes the records of a route.

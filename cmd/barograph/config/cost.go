@@ -13,9 +13,9 @@ import (
 
 	"github.com/barograph-db/barograph/ingest/relabeling"
 	"github.com/barograph-db/barograph/querier"
+	"github.com/barograph-db/barograph/storage/base/yamlfile"
 	"github.com/barograph-db/barograph/storage/expiry"
 	"github.com/barograph-db/barograph/storage/series"
-	"github.com/barograph-db/barograph/storage/yamlfile"
 )
 
 const (

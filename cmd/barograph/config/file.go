@@ -25,9 +25,9 @@ import (
 	"github.com/barograph-db/barograph/ingest/scrape/job"
 	"github.com/barograph-db/barograph/ruler/notify"
 	"github.com/barograph-db/barograph/ruler/rules"
+	"github.com/barograph-db/barograph/storage/base/secretfile"
+	"github.com/barograph-db/barograph/storage/base/yamlfile"
 	"github.com/barograph-db/barograph/storage/expiry"
-	"github.com/barograph-db/barograph/storage/secretfile"
-	"github.com/barograph-db/barograph/storage/yamlfile"
 )
 
 // maxFileBytes bounds a configuration file.

@@ -14,7 +14,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/trust"
 	"github.com/barograph-db/barograph/cmd/barograph/access"
 	"github.com/barograph-db/barograph/cmd/barograph/internal/fitness"
-	"github.com/barograph-db/barograph/storage/redact"
+	"github.com/barograph-db/barograph/storage/base/redact"
 	"github.com/barograph-db/barograph/storage/wal"
 )
 

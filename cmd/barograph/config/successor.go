@@ -12,7 +12,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/barograph-db/barograph/cmd/barograph/access"
-	"github.com/barograph-db/barograph/storage/textfile"
+	"github.com/barograph-db/barograph/storage/base/textfile"
 )
 
 // CheckSuccessor returns an error if a reload would widen rights because the next file lacks something, as it does while

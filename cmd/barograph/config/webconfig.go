@@ -7,7 +7,7 @@ import (
 	"go.yaml.in/yaml/v2"
 
 	"github.com/barograph-db/barograph/cmd/barograph/webconfig"
-	"github.com/barograph-db/barograph/storage/yamlfile"
+	"github.com/barograph-db/barograph/storage/base/yamlfile"
 )
 
 // checkWebConfig finds errors that exporter-toolkit also finds, but adds the line or the user.

@@ -10,8 +10,8 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/barograph-db/barograph/storage/excerpt"
-	"github.com/barograph-db/barograph/storage/textfile"
+	"github.com/barograph-db/barograph/storage/base/excerpt"
+	"github.com/barograph-db/barograph/storage/base/textfile"
 )
 
 // summary is what the list shows of a dashboard.

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/barograph-db/barograph/storage/textfile"
+	"github.com/barograph-db/barograph/storage/base/textfile"
 )
 
 // Limits on the folder. What exceeds them is reported in the list.

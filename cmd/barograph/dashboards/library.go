@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/docs/grafana"
-	"github.com/barograph-db/barograph/storage/envelope"
+	"github.com/barograph-db/barograph/storage/base/envelope"
 )
 
 // Library serves the shipped dashboards and those of a folder.

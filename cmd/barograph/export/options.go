@@ -11,7 +11,7 @@ import (
 
 	"github.com/prometheus/prometheus/promql/parser"
 
-	"github.com/barograph-db/barograph/storage/backoff"
+	"github.com/barograph-db/barograph/storage/base/backoff"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ruler/arrival"
-	"github.com/barograph-db/barograph/storage/wallclock"
+	"github.com/barograph-db/barograph/storage/base/wallclock"
 )
 
 // arrivals records the samples that arrive at this node, for the rules of all nodes.

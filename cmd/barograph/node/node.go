@@ -40,7 +40,7 @@ import (
 	"github.com/barograph-db/barograph/ruler/alertmanager"
 	"github.com/barograph-db/barograph/ruler/notify"
 	"github.com/barograph-db/barograph/storage"
-	"github.com/barograph-db/barograph/storage/wallclock"
+	"github.com/barograph-db/barograph/storage/base/wallclock"
 )
 
 // Node is one running process with one data directory.

@@ -17,11 +17,11 @@ import (
 	"github.com/barograph-db/barograph/querier/deltas"
 	"github.com/barograph-db/barograph/querier/regions"
 	"github.com/barograph-db/barograph/ruler"
+	"github.com/barograph-db/barograph/storage/base/wallclock"
 	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/frame"
 	userscope "github.com/barograph-db/barograph/storage/scope"
 	"github.com/barograph-db/barograph/storage/series"
-	"github.com/barograph-db/barograph/storage/wallclock"
 )
 
 // instantEngine evaluates instant queries, over this cluster or over all regions.

@@ -15,8 +15,8 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/storage"
+	"github.com/barograph-db/barograph/storage/base/wallclock"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
-	"github.com/barograph-db/barograph/storage/wallclock"
 )
 
 // beyondRetention is an error of a clock by which all samples would have expired.

@@ -14,7 +14,7 @@ import (
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/querier/api"
-	"github.com/barograph-db/barograph/storage/envelope"
+	"github.com/barograph-db/barograph/storage/base/envelope"
 )
 
 // status returns the functions and values for the API's status pages.

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/barograph-db/barograph/cluster/trust"
-	"github.com/barograph-db/barograph/storage/secretfile"
+	"github.com/barograph-db/barograph/storage/base/secretfile"
 )
 
 // openTrust reads the certificates and keys with which the nodes of a cluster authenticate each other.

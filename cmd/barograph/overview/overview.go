@@ -11,8 +11,8 @@ import (
 	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/querier/api"
+	"github.com/barograph-db/barograph/storage/base/envelope"
 	"github.com/barograph-db/barograph/storage/coverage"
-	"github.com/barograph-db/barograph/storage/envelope"
 	"github.com/barograph-db/barograph/storage/scope"
 )
 

@@ -19,7 +19,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/scrape"
 	"github.com/barograph-db/barograph/ingest/share"
 	"github.com/barograph-db/barograph/ruler/alertmanager"
-	"github.com/barograph-db/barograph/storage/diskfull"
+	"github.com/barograph-db/barograph/storage/base/diskfull"
 )
 
 // nodeState is the state of this node that other nodes cannot observe.

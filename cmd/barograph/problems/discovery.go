@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/barograph-db/barograph/cluster/discover"
-	"github.com/barograph-db/barograph/storage/excerpt"
+	"github.com/barograph-db/barograph/storage/base/excerpt"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/barograph-db/barograph/querier/api"
-	"github.com/barograph-db/barograph/storage/envelope"
+	"github.com/barograph-db/barograph/storage/base/envelope"
 )
 
 // problems returns the list, with commands for a URL of this node.

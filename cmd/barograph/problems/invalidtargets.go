@@ -3,7 +3,7 @@ package problems
 import (
 	"fmt"
 
-	"github.com/barograph-db/barograph/storage/excerpt"
+	"github.com/barograph-db/barograph/storage/base/excerpt"
 )
 
 const targetsInvalid = "targets-invalid"

@@ -20,7 +20,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/share"
 	"github.com/barograph-db/barograph/querier/plan"
 	"github.com/barograph-db/barograph/storage"
-	"github.com/barograph-db/barograph/storage/wallclock"
+	"github.com/barograph-db/barograph/storage/base/wallclock"
 )
 
 // Options of a Monitor. All are required.

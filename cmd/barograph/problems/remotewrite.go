@@ -10,7 +10,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/ingest/feed/sender"
-	"github.com/barograph-db/barograph/storage/excerpt"
+	"github.com/barograph-db/barograph/storage/base/excerpt"
 )
 
 // The problems of remote write. Only remoteWriteUnusable is a condition, since nodes may have different files. Its Text is the

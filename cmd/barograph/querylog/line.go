@@ -11,8 +11,8 @@ import (
 	"github.com/prometheus/prometheus/promql"
 	"github.com/prometheus/prometheus/util/stats"
 
-	"github.com/barograph-db/barograph/storage/excerpt"
-	"github.com/barograph-db/barograph/storage/printable"
+	"github.com/barograph-db/barograph/storage/base/excerpt"
+	"github.com/barograph-db/barograph/storage/base/printable"
 	"github.com/barograph-db/barograph/storage/scope"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/barograph-db/barograph/storage/filemode"
+	"github.com/barograph-db/barograph/storage/base/filemode"
 )
 
 const (

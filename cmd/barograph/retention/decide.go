@@ -4,9 +4,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/barograph-db/barograph/storage/base/wallclock"
 	"github.com/barograph-db/barograph/storage/expiry"
 	"github.com/barograph-db/barograph/storage/series"
-	"github.com/barograph-db/barograph/storage/wallclock"
 )
 
 const (

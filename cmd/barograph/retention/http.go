@@ -12,10 +12,10 @@ import (
 	"github.com/prometheus/common/model"
 
 	"github.com/barograph-db/barograph/cluster"
-	"github.com/barograph-db/barograph/storage/backoff"
-	"github.com/barograph-db/barograph/storage/envelope"
+	"github.com/barograph-db/barograph/storage/base/backoff"
+	"github.com/barograph-db/barograph/storage/base/envelope"
+	"github.com/barograph-db/barograph/storage/base/form"
 	"github.com/barograph-db/barograph/storage/expiry"
-	"github.com/barograph-db/barograph/storage/form"
 )
 
 // The paths of the API.

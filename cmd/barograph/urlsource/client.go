@@ -15,11 +15,11 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
-	"github.com/barograph-db/barograph/storage/backoff"
+	"github.com/barograph-db/barograph/storage/base/backoff"
+	"github.com/barograph-db/barograph/storage/base/excerpt"
+	"github.com/barograph-db/barograph/storage/base/httpretry"
+	"github.com/barograph-db/barograph/storage/base/textfile"
 	"github.com/barograph-db/barograph/storage/coverage"
-	"github.com/barograph-db/barograph/storage/excerpt"
-	"github.com/barograph-db/barograph/storage/httpretry"
-	"github.com/barograph-db/barograph/storage/textfile"
 )
 
 const (

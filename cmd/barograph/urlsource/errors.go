@@ -6,8 +6,8 @@ import (
 	"regexp"
 
 	"github.com/barograph-db/barograph/cmd/barograph/victoria"
+	"github.com/barograph-db/barograph/storage/base/httpretry"
 	"github.com/barograph-db/barograph/storage/coverage"
-	"github.com/barograph-db/barograph/storage/httpretry"
 )
 
 var (

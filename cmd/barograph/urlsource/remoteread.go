@@ -19,9 +19,9 @@ import (
 	"github.com/prometheus/prometheus/tsdb/chunks"
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"github.com/barograph-db/barograph/storage/base/httpretry"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/coverage"
-	"github.com/barograph-db/barograph/storage/httpretry"
 	"github.com/barograph-db/barograph/storage/series"
 )
 

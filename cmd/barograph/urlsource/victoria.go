@@ -21,9 +21,9 @@ import (
 	"github.com/prometheus/prometheus/model/value"
 
 	"github.com/barograph-db/barograph/cmd/barograph/victoria"
+	"github.com/barograph-db/barograph/storage/base/excerpt"
+	"github.com/barograph-db/barograph/storage/base/httpretry"
 	"github.com/barograph-db/barograph/storage/coverage"
-	"github.com/barograph-db/barograph/storage/excerpt"
-	"github.com/barograph-db/barograph/storage/httpretry"
 	"github.com/barograph-db/barograph/storage/series"
 )
 

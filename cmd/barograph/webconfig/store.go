@@ -13,8 +13,8 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/trust"
 	"github.com/barograph-db/barograph/cmd/barograph/internal/refused"
-	"github.com/barograph-db/barograph/storage/backoff"
-	"github.com/barograph-db/barograph/storage/yamlfile"
+	"github.com/barograph-db/barograph/storage/base/backoff"
+	"github.com/barograph-db/barograph/storage/base/yamlfile"
 )
 
 // checkInterval is the time between two checks of the files and of the open connections.

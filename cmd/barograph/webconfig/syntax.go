@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/exporter-toolkit/web"
 	"golang.org/x/crypto/bcrypt"
 
-	"github.com/barograph-db/barograph/storage/yamlfile"
+	"github.com/barograph-db/barograph/storage/base/yamlfile"
 )
 
 // CheckSyntax finds errors in the text of a file that exporter-toolkit also finds, but adds the line or the user.

@@ -13,7 +13,7 @@ import (
 	"github.com/prometheus/exporter-toolkit/web"
 
 	"github.com/barograph-db/barograph/cluster/trust"
-	"github.com/barograph-db/barograph/storage/textfile"
+	"github.com/barograph-db/barograph/storage/base/textfile"
 )
 
 // tlsSettings is a valid tls_server_config with the contents of its files. It is immutable. Its predicates accept nil.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/ingest/feed"
-	"github.com/barograph-db/barograph/storage/backoff"
+	"github.com/barograph-db/barograph/storage/base/backoff"
 )
 
 // A deletion is recorded only after it has been carried out. A task that runs in between takes the deleted samples for lost ones, so

@@ -7,7 +7,7 @@ import (
 
 	"github.com/barograph-db/barograph/ingest/feed/backup/archive"
 	"github.com/barograph-db/barograph/ingest/feed/backup/bucket"
-	"github.com/barograph-db/barograph/storage/backoff"
+	"github.com/barograph-db/barograph/storage/base/backoff"
 )
 
 // listingTimeout is how long the writer waits for a bucket to list a manifest that it can read. Tencent COS documents such a lag,

@@ -6,7 +6,7 @@ import (
 	"reflect"
 
 	"github.com/barograph-db/barograph/ingest/feed"
-	"github.com/barograph-db/barograph/storage/backoff"
+	"github.com/barograph-db/barograph/storage/base/backoff"
 )
 
 // ErrEmpty means that a standby can't be promoted, because it has no samples yet.

@@ -9,7 +9,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/storage/zstdpool"
+	"github.com/barograph-db/barograph/storage/base/zstdpool"
 )
 
 var zstdEncoder = zstdpool.Encoder(zstd.WithEncoderConcurrency(1))

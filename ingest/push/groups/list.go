@@ -8,7 +8,7 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/barograph-db/barograph/storage/fields"
+	"github.com/barograph-db/barograph/storage/base/fields"
 	"github.com/barograph-db/barograph/storage/series"
 )
 

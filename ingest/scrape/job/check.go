@@ -12,7 +12,7 @@ import (
 	"github.com/prometheus/prometheus/discovery/targetgroup"
 
 	"github.com/barograph-db/barograph/cluster/discover"
-	"github.com/barograph-db/barograph/storage/secretfile"
+	"github.com/barograph-db/barograph/storage/base/secretfile"
 )
 
 // requiredFiles are the keys of a job's HTTP client whose files promtool requires.

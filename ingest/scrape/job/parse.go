@@ -9,8 +9,8 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/barograph-db/barograph/cluster/discover/kinds"
-	"github.com/barograph-db/barograph/storage/textfile"
-	"github.com/barograph-db/barograph/storage/yamlfile"
+	"github.com/barograph-db/barograph/storage/base/textfile"
+	"github.com/barograph-db/barograph/storage/base/yamlfile"
 )
 
 // maxFileBytes is the maximum size of a file in scrape_config_files.

@@ -3,7 +3,7 @@ package job
 import (
 	"github.com/alecthomas/units"
 
-	"github.com/barograph-db/barograph/storage/yamlfile"
+	"github.com/barograph-db/barograph/storage/base/yamlfile"
 )
 
 // Size is a number of bytes.

@@ -16,9 +16,9 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/relabel"
 
-	"github.com/barograph-db/barograph/storage/redact"
+	"github.com/barograph-db/barograph/storage/base/redact"
+	"github.com/barograph-db/barograph/storage/base/yamlfile"
 	"github.com/barograph-db/barograph/storage/series"
-	"github.com/barograph-db/barograph/storage/yamlfile"
 )
 
 // Labels by which discovery and relabelling override settings of a target, in addition to those in package model.

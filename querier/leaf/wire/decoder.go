@@ -1,6 +1,6 @@
 package wire
 
-import "github.com/barograph-db/barograph/storage/fields"
+import "github.com/barograph-db/barograph/storage/base/fields"
 
 type decoder struct{ fields.Reader }
 

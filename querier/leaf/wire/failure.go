@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/barograph-db/barograph/querier/leaf"
-	"github.com/barograph-db/barograph/storage/excerpt"
+	"github.com/barograph-db/barograph/storage/base/excerpt"
 )
 
 // maxFailure is the most bytes of an error's text that are sent.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
-	"github.com/barograph-db/barograph/storage/zstdpool"
+	"github.com/barograph-db/barograph/storage/base/zstdpool"
 )
 
 const (

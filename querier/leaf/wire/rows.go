@@ -6,8 +6,8 @@ import (
 	"math"
 	"unsafe"
 
+	"github.com/barograph-db/barograph/storage/base/fields"
 	"github.com/barograph-db/barograph/storage/chunk"
-	"github.com/barograph-db/barograph/storage/fields"
 	"github.com/barograph-db/barograph/storage/series"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/barograph-db/barograph/storage/excerpt"
+	"github.com/barograph-db/barograph/storage/base/excerpt"
 )
 
 // Message is what a robot posts. Only DingTalk shows the title, in its list of chats.

@@ -17,8 +17,8 @@ import (
 	"github.com/prometheus/common/config"
 	"github.com/prometheus/common/model"
 
-	"github.com/barograph-db/barograph/storage/redact"
-	"github.com/barograph-db/barograph/storage/secretfile"
+	"github.com/barograph-db/barograph/storage/base/redact"
+	"github.com/barograph-db/barograph/storage/base/secretfile"
 )
 
 // Config is an entry of wecom_configs, dingtalk_configs or feishu_configs. Its files are read for each message.

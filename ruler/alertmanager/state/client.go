@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/protocol"
-	"github.com/barograph-db/barograph/storage/backoff"
-	"github.com/barograph-db/barograph/storage/wallclock"
+	"github.com/barograph-db/barograph/storage/base/backoff"
+	"github.com/barograph-db/barograph/storage/base/wallclock"
 )
 
 const (

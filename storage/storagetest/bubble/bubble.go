@@ -5,7 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/barograph-db/barograph/storage/zstdpool"
+	"github.com/barograph-db/barograph/storage/base/zstdpool"
 )
 
 // Test is synctest.Test on one thread. Timers that fire at the same time in a bubble share one state of the race detector,

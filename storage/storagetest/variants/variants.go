@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/barograph-db/barograph/storage/yamlfile"
+	"github.com/barograph-db/barograph/storage/base/yamlfile"
 )
 
 // replacements take the place of each value. The last three have one type each, so that at least two differ from the value's.

@@ -18,8 +18,8 @@ import (
 	"github.com/prometheus/common/config"
 	"github.com/prometheus/common/version"
 
-	"github.com/barograph-db/barograph/storage/redact"
-	"github.com/barograph-db/barograph/storage/secretfile"
+	"github.com/barograph-db/barograph/storage/base/redact"
+	"github.com/barograph-db/barograph/storage/base/secretfile"
 )
 
 const (

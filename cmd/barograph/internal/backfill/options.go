@@ -8,7 +8,7 @@ import (
 
 	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
 	"github.com/barograph-db/barograph/ruler/rules"
-	"github.com/barograph-db/barograph/storage/httpretry"
+	"github.com/barograph-db/barograph/storage/base/httpretry"
 )
 
 // Options of a backfill. All but AllowMissing and Retries are required.

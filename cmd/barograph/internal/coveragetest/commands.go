@@ -16,7 +16,7 @@ import (
 	"github.com/barograph-db/barograph/cmd/barograph/export"
 	"github.com/barograph-db/barograph/cmd/barograph/internal/backfill"
 	"github.com/barograph-db/barograph/ruler/rules"
-	"github.com/barograph-db/barograph/storage/backoff"
+	"github.com/barograph-db/barograph/storage/base/backoff"
 	"github.com/barograph-db/barograph/storage/coverage"
 )
 

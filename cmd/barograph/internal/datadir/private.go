@@ -8,7 +8,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/barograph-db/barograph/storage/filemode"
+	"github.com/barograph-db/barograph/storage/base/filemode"
 )
 
 // ownEntries are the patterns of the files and folders that a node creates in its directory, as docs/reference/storage.md lists them.

@@ -5,8 +5,8 @@ import (
 	"encoding/json"
 
 	"github.com/barograph-db/barograph/cluster"
-	"github.com/barograph-db/barograph/cluster/durable"
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/storage/base/durable"
 )
 
 const gossipKey = "retention.general"

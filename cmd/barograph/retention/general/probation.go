@@ -5,9 +5,9 @@ import (
 	"os"
 	"time"
 
-	"github.com/barograph-db/barograph/cluster/durable"
 	"github.com/barograph-db/barograph/storage"
-	"github.com/barograph-db/barograph/storage/wallclock"
+	"github.com/barograph-db/barograph/storage/base/durable"
+	"github.com/barograph-db/barograph/storage/base/wallclock"
 )
 
 const (

@@ -9,9 +9,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/cluster/durable"
+	"github.com/barograph-db/barograph/storage/base/durable"
+	"github.com/barograph-db/barograph/storage/base/wallclock"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
-	"github.com/barograph-db/barograph/storage/wallclock"
 )
 
 func TestProbationSurvivesCrashes(t *testing.T) {

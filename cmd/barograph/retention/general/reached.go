@@ -3,9 +3,9 @@ package general
 import (
 	"time"
 
-	"github.com/barograph-db/barograph/cluster/durable"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/storage"
+	"github.com/barograph-db/barograph/storage/base/durable"
 )
 
 // A size limit with a wrong unit needs no confirmation on a young node, and begins to delete only days later. So the first deletion

@@ -3,7 +3,7 @@ package bucket
 import (
 	"time"
 
-	"github.com/barograph-db/barograph/storage/backoff"
+	"github.com/barograph-db/barograph/storage/base/backoff"
 )
 
 // Hurry makes an S3 bucket retry at once, and give up on a silent server after stallTimeout.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/barograph-db/barograph/ingest/feed/backup/archive"
 	"github.com/barograph-db/barograph/ingest/feed/backup/bucket"
-	"github.com/barograph-db/barograph/storage/backoff"
+	"github.com/barograph-db/barograph/storage/base/backoff"
 )
 
 // maxUnreadable is the number of objects that may each use up the retry timeout. With more, the fault is probably not theirs.

@@ -9,7 +9,7 @@ import (
 	"github.com/prometheus/prometheus/storage/remote/azuread"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/barograph-db/barograph/storage/yamlfile"
+	"github.com/barograph-db/barograph/storage/base/yamlfile"
 )
 
 // parseAzureAD leaves file names relative to the working directory, as Prometheus does.

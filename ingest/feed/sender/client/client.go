@@ -17,9 +17,9 @@ import (
 	"github.com/prometheus/common/version"
 	"github.com/prometheus/prometheus/model/labels"
 
-	"github.com/barograph-db/barograph/storage/backoff"
+	"github.com/barograph-db/barograph/storage/base/backoff"
+	"github.com/barograph-db/barograph/storage/base/secretfile"
 	"github.com/barograph-db/barograph/storage/frame"
-	"github.com/barograph-db/barograph/storage/secretfile"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/barograph-db/barograph/storage/secretfile"
+	"github.com/barograph-db/barograph/storage/base/secretfile"
 )
 
 // CheckFiles returns an error for the first file with credentials, a header or TLS material that can't be read. The files of

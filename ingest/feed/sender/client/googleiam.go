@@ -9,7 +9,7 @@ import (
 	"github.com/prometheus/prometheus/storage/remote/googleiam"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/barograph-db/barograph/storage/yamlfile"
+	"github.com/barograph-db/barograph/storage/base/yamlfile"
 )
 
 // parseGoogleIAM leaves credentials_file relative to the working directory, as Prometheus does.

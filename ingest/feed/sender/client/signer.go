@@ -9,8 +9,8 @@ import (
 	"github.com/prometheus/common/config"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/barograph-db/barograph/storage/secretfile"
-	"github.com/barograph-db/barograph/storage/yamlfile"
+	"github.com/barograph-db/barograph/storage/base/secretfile"
+	"github.com/barograph-db/barograph/storage/base/yamlfile"
 )
 
 // authKeys are the keys that set the Authorization header.

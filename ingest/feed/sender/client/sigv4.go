@@ -9,7 +9,7 @@ import (
 	"github.com/prometheus/sigv4"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/barograph-db/barograph/storage/yamlfile"
+	"github.com/barograph-db/barograph/storage/base/yamlfile"
 )
 
 func parseSigV4(n *yaml.Node) (signer, error) {

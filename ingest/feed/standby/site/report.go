@@ -8,8 +8,8 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/sitestatus"
 	"github.com/barograph-db/barograph/ingest/feed/standby"
+	"github.com/barograph-db/barograph/storage/base/redact"
 	"github.com/barograph-db/barograph/storage/coverage"
-	"github.com/barograph-db/barograph/storage/redact"
 )
 
 // Report describes the role of this site for its operators. It must have barograph.follow.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/sitestatus"
 	"github.com/barograph-db/barograph/ingest/feed/standby"
-	"github.com/barograph-db/barograph/storage/redact"
+	"github.com/barograph-db/barograph/storage/base/redact"
 )
 
 // maxFollowed is the length of standby.Site.Followed.

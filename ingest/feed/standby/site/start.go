@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/ingest/feed/standby"
-	"github.com/barograph-db/barograph/storage/backoff"
+	"github.com/barograph-db/barograph/storage/base/backoff"
 )
 
 // startTimeout is how long a starting primary waits for each of its own cluster and the other sites.

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/barograph-db/barograph/storage/excerpt"
+	"github.com/barograph-db/barograph/storage/base/excerpt"
 )
 
 const (

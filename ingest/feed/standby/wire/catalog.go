@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/barograph-db/barograph/ingest/catalog"
-	"github.com/barograph-db/barograph/storage/fields"
+	"github.com/barograph-db/barograph/storage/base/fields"
 )
 
 // catalogPiece is the size of the records in which a catalog is sent.

@@ -5,10 +5,10 @@ import (
 	"io"
 
 	"github.com/barograph-db/barograph/ingest/feed"
+	"github.com/barograph-db/barograph/storage/base/fields"
+	"github.com/barograph-db/barograph/storage/base/zstdpool"
 	"github.com/barograph-db/barograph/storage/chunk"
-	"github.com/barograph-db/barograph/storage/fields"
 	"github.com/barograph-db/barograph/storage/series"
-	"github.com/barograph-db/barograph/storage/zstdpool"
 )
 
 // MaxBlock is the maximum size of a block in bytes. Most have about blockBytes before they are compressed.

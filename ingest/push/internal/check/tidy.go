@@ -7,7 +7,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/barograph-db/barograph/ingest"
-	"github.com/barograph-db/barograph/storage/textfile"
+	"github.com/barograph-db/barograph/storage/base/textfile"
 )
 
 // maxLineBytes is the maximum length of a line, as for imports. No series that can be stored is longer.

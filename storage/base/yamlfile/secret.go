@@ -7,8 +7,8 @@ import (
 
 	"golang.org/x/text/encoding/charmap"
 
-	"github.com/barograph-db/barograph/storage/excerpt"
-	"github.com/barograph-db/barograph/storage/redact"
+	"github.com/barograph-db/barograph/storage/base/excerpt"
+	"github.com/barograph-db/barograph/storage/base/redact"
 )
 
 // secretWords are parts of keys whose values may be secrets. The list hides too much rather than too little: values of

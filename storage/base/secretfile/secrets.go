@@ -8,7 +8,7 @@ import (
 
 	"github.com/prometheus/common/config"
 
-	"github.com/barograph-db/barograph/storage/yamlfile"
+	"github.com/barograph-db/barograph/storage/base/yamlfile"
 )
 
 // Secrets returns the secrets in a decoded configuration, for a redact.Redactor: its values of type config.Secret, the passwords and

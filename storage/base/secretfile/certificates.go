@@ -4,8 +4,8 @@ import (
 	"github.com/prometheus/common/config"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/barograph-db/barograph/storage/textfile"
-	"github.com/barograph-db/barograph/storage/yamlfile"
+	"github.com/barograph-db/barograph/storage/base/textfile"
+	"github.com/barograph-db/barograph/storage/base/yamlfile"
 )
 
 // maxCertificateBytes is far more than a chain or a bundle of CAs takes.

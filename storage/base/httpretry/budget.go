@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/barograph-db/barograph/storage/backoff"
+	"github.com/barograph-db/barograph/storage/base/backoff"
 )
 
 // ErrGivenUp is wrapped by the error of a request that has failed for the whole Budget.Timeout.

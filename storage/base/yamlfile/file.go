@@ -9,7 +9,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/barograph-db/barograph/storage/textfile"
+	"github.com/barograph-db/barograph/storage/base/textfile"
 )
 
 // Error is an error in a file.

@@ -6,7 +6,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/barograph-db/barograph/storage/redact"
+	"github.com/barograph-db/barograph/storage/base/redact"
 )
 
 // Redact returns a copy of a YAML tree without its secrets. It expands aliases, so the caller must have limited these.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/prometheus/common/config"
 
-	"github.com/barograph-db/barograph/storage/textfile"
+	"github.com/barograph-db/barograph/storage/base/textfile"
 )
 
 // NewClient is like config.NewClientFromConfig. The configuration must have been validated.

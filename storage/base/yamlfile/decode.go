@@ -11,7 +11,7 @@ import (
 	yamlv2 "go.yaml.in/yaml/v2"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/barograph-db/barograph/storage/redact"
+	"github.com/barograph-db/barograph/storage/base/redact"
 )
 
 // Decode decodes a node of the file into out, a pointer. Unknown keys are errors. The returned error joins all errors,
