@@ -43,7 +43,7 @@ var private = []struct {
 		"other folders know only the formats of the storage",
 	},
 	{
-		[]string{"cluster/completeness", "cluster/consensus", "cluster/deletions", "cluster/gaps", "cluster/gossip", "cluster/horizon", "cluster/move", "cluster/recovery", "cluster/repair", "cluster/rescue", "cluster/upgrade"},
+		[]string{"cluster/completeness", "cluster/consensus", "cluster/replica/deletions", "cluster/replica/gaps", "cluster/gossip", "cluster/replica/horizon", "cluster/replica/move", "cluster/recovery", "cluster/replica/repair", "cluster/replica/rescue", "cluster/upgrade"},
 		[]string{"cluster", "cmd"},
 		"features reach the cluster through cluster/peers",
 	},

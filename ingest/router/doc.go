@@ -120,7 +120,7 @@
 // x may still coordinate writes with an epoch below F, and may have hints for the other replicas. So F is a fence, and x
 // stays in the placement as a former replica, whose heartbeats the replicas need. Once x follows F, the check above keeps
 // it from acknowledging such a write, so its outbox has all the hints that matter. It is released when they are delivered.
-// Package cluster/gaps shows that (1) holds whichever epochs a replica has missed.
+// Package cluster/replica/gaps shows that (1) holds whichever epochs a replica has missed.
 //
 // When a move is cancelled, writes that waited for the filling node have more acknowledgements than they need. When a
 // replica is removed without a replacement, earlier writes are excluded as above, and the placement says that earlier

@@ -48,7 +48,7 @@
 // Detecting dead connections is left to the transport.
 //
 // A node that shuts down cleanly with an empty outbox ends each stream with a goodbye. Until it connects again, its peers
-// list it as stopped in their own status, so that they can vouch for it to each other (see package cluster/gaps).
+// list it as stopped in their own status, so that they can vouch for it to each other (see package cluster/replica/gaps).
 //
 // # Epochs
 //

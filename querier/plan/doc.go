@@ -35,10 +35,10 @@
 // If all replicas must acknowledge each write, as with two of them, each has every acknowledged sample. Then a gap
 // matters only if the replica lost samples that it had acknowledged.
 //
-// A replica whose retention has dropped samples that other nodes still have has a gap there too (package cluster/horizon). If no
+// A replica whose retention has dropped samples that other nodes still have has a gap there too (package cluster/replica/horizon). If no
 // other replica fills it, the stretch is missing permanently, which is a warning and not an error.
 //
-// The history of a replica that has restarted while a writer is away is unconfirmed (package cluster/gaps). It is avoided and
+// The history of a replica that has restarted while a writer is away is unconfirmed (package cluster/replica/gaps). It is avoided and
 // merged like any gap. But if that does not suffice, the replica is read alone, with a warning.
 //
 // All this holds only for the placement in force. By an older placement, a replica may look complete although writes

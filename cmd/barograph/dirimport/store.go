@@ -16,7 +16,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/barograph-db/barograph/cluster"
-	"github.com/barograph-db/barograph/cluster/horizon"
+	"github.com/barograph-db/barograph/cluster/replica/horizon"
 	nodelosses "github.com/barograph-db/barograph/cmd/barograph/internal/losses"
 	"github.com/barograph-db/barograph/cmd/barograph/overlay"
 	"github.com/barograph-db/barograph/cmd/barograph/spool"

@@ -9,8 +9,8 @@ import (
 	"github.com/prometheus/common/promslog"
 
 	"github.com/barograph-db/barograph/cluster"
-	"github.com/barograph-db/barograph/cluster/move"
 	"github.com/barograph-db/barograph/cluster/protocol"
+	"github.com/barograph-db/barograph/cluster/replica/move"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/webconfig"
 	"github.com/barograph-db/barograph/ingest/gather"

@@ -7,7 +7,7 @@ import (
 
 	"github.com/prometheus/prometheus/model/relabel"
 
-	"github.com/barograph-db/barograph/cluster/deletions"
+	"github.com/barograph-db/barograph/cluster/replica/deletions"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/dashboards"
 	"github.com/barograph-db/barograph/cmd/barograph/readers"

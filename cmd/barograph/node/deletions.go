@@ -7,7 +7,7 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
-	"github.com/barograph-db/barograph/cluster/deletions"
+	"github.com/barograph-db/barograph/cluster/replica/deletions"
 	"github.com/barograph-db/barograph/storage/series"
 )
 

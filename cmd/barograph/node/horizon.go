@@ -3,7 +3,7 @@ package node
 import (
 	"math"
 
-	"github.com/barograph-db/barograph/cluster/horizon"
+	"github.com/barograph-db/barograph/cluster/replica/horizon"
 )
 
 // openHorizon creates the tracker of the samples that replicas lack for good.

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/barograph-db/barograph/cluster/completeness"
-	"github.com/barograph-db/barograph/cluster/horizon"
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/cluster/replica/horizon"
 	"github.com/barograph-db/barograph/cmd/barograph/internal/losses"
 	"github.com/barograph-db/barograph/storage/series"
 )

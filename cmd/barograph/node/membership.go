@@ -6,7 +6,7 @@ import (
 	"math"
 
 	"github.com/barograph-db/barograph/cluster/detach"
-	"github.com/barograph-db/barograph/cluster/rescue"
+	"github.com/barograph-db/barograph/cluster/replica/rescue"
 	"github.com/barograph-db/barograph/cmd/barograph/internal/losses"
 	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/storage/series"

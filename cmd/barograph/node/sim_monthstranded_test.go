@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/barograph-db/barograph/cluster/gaps"
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/cluster/replica/gaps"
 	"github.com/barograph-db/barograph/storage/coverage"
 )
 

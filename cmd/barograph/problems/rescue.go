@@ -5,7 +5,7 @@ import (
 	"regexp"
 
 	"github.com/barograph-db/barograph/cluster"
-	"github.com/barograph-db/barograph/cluster/rescue"
+	"github.com/barograph-db/barograph/cluster/replica/rescue"
 )
 
 const (

@@ -18,7 +18,7 @@
 // # Nodes that are behind
 //
 // A node that was down still has samples that the others have expired. So each policy is followed by an entry in the cluster's list
-// of deletions (cluster/deletions), which the node carries out by applying the policies. Until then queries, repair and moves do not
+// of deletions (cluster/replica/deletions), which the node carries out by applying the policies. Until then queries, repair and moves do not
 // read old samples from it. A policy that is replaced by longer rules stays in the expiry.History, so that such a node applies
 // it too, and so that the backup does not take expired samples for lost ones.
 //

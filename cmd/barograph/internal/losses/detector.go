@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/placement"
-	"github.com/barograph-db/barograph/cluster/repair"
+	"github.com/barograph-db/barograph/cluster/replica/repair"
 	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/storage"
 	"github.com/barograph-db/barograph/storage/changes"
