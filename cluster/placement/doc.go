@@ -29,7 +29,7 @@
 // # Acknowledged samples
 //
 // A write is acknowledged when a quorum of the complete replicas has stored it. While one replica receives a copy, a
-// quorum of the replicas that will be complete afterwards must have stored it too (see ingest/quorum). So when the copy
+// quorum of the replicas that will be complete afterwards must have stored it too (see ingest/replication/quorum). So when the copy
 // is complete, every acknowledged sample is still on a quorum. If a replica is removed without a replacement, fewer of
 // the others may have a sample than a quorum. Then the shard is Short until another replica has copied everything, or
 // no node lacks samples (Sound).
@@ -39,7 +39,7 @@
 // That only holds for writes to these replicas: when a replica moves to another zone, a sample that was in two zones
 // may be in one. Spread lists the shards for which it holds: all shards at first. A shard stays in the list while
 // replicas only move within their zones, and returns to it when no node has lacked samples for a while. Suffice
-// implements the rule, and package ingest/quorum tests it against the acknowledgements of writes.
+// implements the rule, and package ingest/replication/quorum tests it against the acknowledgements of writes.
 //
 // Fence is an epoch. Writes that use an older placement must be rejected, because they would miss a replica that
 // receives a copy, or count one that was removed. A node that knows an epoch rejects writes with placements from before

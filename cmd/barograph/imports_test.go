@@ -185,7 +185,7 @@ func TestImportRules(t *testing.T) {
 		{"querier", "storage"},
 		{"querier/leaf", "storage/head"},
 		{"ruler", "cluster/consensus"},
-		{"ingest/router", "ingest/feed"},
+		{"ingest/replication/router", "ingest/feed"},
 		{"ingest/feed", "ingest/feed/standby/wire"},
 		{"ingest/feed/backup/archive", "ingest/feed/standby"},
 		{"cmd/barograph/problems", "cmd/barograph/node"},

@@ -56,9 +56,9 @@ var ciTests = []choice{
 	{dir: "storage/head", tests: quick, mode: race},
 	{dir: "storage/wal", tests: quick, mode: race},
 	{dir: "cluster/rpc", tests: quick, mode: race},
-	{dir: "ingest/outbox", tests: quick, mode: race},
-	{dir: "ingest/router", tests: quick, mode: race},
-	{dir: "ingest/stream", tests: quick, mode: race},
+	{dir: "ingest/replication/outbox", tests: quick, mode: race},
+	{dir: "ingest/replication/router", tests: quick, mode: race},
+	{dir: "ingest/replication/stream", tests: quick, mode: race},
 }
 
 // fullTests are what the full suite adds to the quick tests, the tests of CI and the long suite.

@@ -1,7 +1,7 @@
 // Package gaps finds the times for which this node may lack samples that other nodes have acknowledged.
 //
 // A node acknowledges a write when each replica has stored it, or when it has buffered it on disk for the replicas that have
-// not (see package ingest/outbox). A replica that can't be reached learns nothing of that write. But it notices that the
+// not (see package ingest/replication/outbox). A replica that can't be reached learns nothing of that write. But it notices that the
 // heartbeats of the node stop. Heartbeats also say whether the node has buffered anything for the replica, and with which
 // placement it writes. So each heartbeat can confirm that the replica lacks nothing of that node. A replica needs the
 // confirmations of its writers (placement.Writers): the present and former replicas of its shards. When one is missing, it
@@ -34,7 +34,7 @@
 // # Why the writers are enough
 //
 // The claim is that a replica b either has every sample of shard s that was acknowledged a second ago, or has a gap there.
-// Only a node x that is a complete replica of s in its own placement acknowledges such a write (package ingest/router).
+// Only a node x that is a complete replica of s in its own placement acknowledges such a write (package ingest/replication/router).
 //
 //   - If x holds s in b's placement, it is a writer. That includes a replica that is still filling, since it may become
 //     complete before b learns of it.

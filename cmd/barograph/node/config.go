@@ -13,7 +13,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/replica/move"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/webconfig"
-	"github.com/barograph-db/barograph/ingest/gather"
+	"github.com/barograph-db/barograph/ingest/replication/gather"
 	"github.com/barograph-db/barograph/storage"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/ingest"
-	"github.com/barograph-db/barograph/ingest/forward"
+	"github.com/barograph-db/barograph/ingest/replication/forward"
 )
 
 // openForwarding creates both sides of forwarding. Forwarded writes wait until the node has its place in the cluster; it has

@@ -8,7 +8,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/completeness"
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cluster/replica/repair"
-	"github.com/barograph-db/barograph/ingest/outbox"
+	"github.com/barograph-db/barograph/ingest/replication/outbox"
 	"github.com/barograph-db/barograph/querier/plan"
 	"github.com/barograph-db/barograph/storage"
 	"github.com/barograph-db/barograph/storage/series"

@@ -15,7 +15,7 @@ import (
 	"github.com/klauspost/compress/snappy"
 	"github.com/prometheus/prometheus/prompb"
 
-	"github.com/barograph-db/barograph/ingest/gather"
+	"github.com/barograph-db/barograph/ingest/replication/gather"
 	"github.com/barograph-db/barograph/storage/frame"
 )
 

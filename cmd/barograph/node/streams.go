@@ -7,9 +7,9 @@ import (
 	"sync"
 
 	"github.com/barograph-db/barograph/cluster/placement"
-	"github.com/barograph-db/barograph/ingest/outbox"
-	"github.com/barograph-db/barograph/ingest/router"
-	"github.com/barograph-db/barograph/ingest/stream"
+	"github.com/barograph-db/barograph/ingest/replication/outbox"
+	"github.com/barograph-db/barograph/ingest/replication/router"
+	"github.com/barograph-db/barograph/ingest/replication/stream"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/series"
 )

@@ -16,7 +16,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/upgrade"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/retention/general"
-	"github.com/barograph-db/barograph/ingest/outbox"
+	"github.com/barograph-db/barograph/ingest/replication/outbox"
 	"github.com/barograph-db/barograph/ingest/share"
 	"github.com/barograph-db/barograph/querier/plan"
 	"github.com/barograph-db/barograph/storage"

@@ -9,7 +9,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/replica/repair"
-	"github.com/barograph-db/barograph/ingest/outbox"
+	"github.com/barograph-db/barograph/ingest/replication/outbox"
 	"github.com/barograph-db/barograph/storage"
 )
 

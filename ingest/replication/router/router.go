@@ -10,8 +10,8 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/ingest"
-	"github.com/barograph-db/barograph/ingest/gather"
-	"github.com/barograph-db/barograph/ingest/quorum"
+	"github.com/barograph-db/barograph/ingest/replication/gather"
+	"github.com/barograph-db/barograph/ingest/replication/quorum"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/series"
 )

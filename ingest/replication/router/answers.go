@@ -5,7 +5,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/barograph-db/barograph/ingest/quorum"
+	"github.com/barograph-db/barograph/ingest/replication/quorum"
 	"github.com/barograph-db/barograph/storage/frame"
 )
 

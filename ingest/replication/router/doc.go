@@ -138,7 +138,7 @@
 //
 // # Cost
 //
-// Between a Writer and stores that do nothing (go test -run '^$' -bench . ./ingest/router), a sample
+// Between a Writer and stores that do nothing (go test -run '^$' -bench . ./ingest/replication/router), a sample
 // costs 20 to 30 ns more than without a Router with one replica on three nodes, or with three on
 // five, and 7 to 20 ns with three on three. A series takes 35 to 50 bytes.
 //

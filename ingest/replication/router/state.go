@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/placement"
-	"github.com/barograph-db/barograph/ingest/quorum"
+	"github.com/barograph-db/barograph/ingest/replication/quorum"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/series"
 )

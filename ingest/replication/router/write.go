@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/ingest"
-	"github.com/barograph-db/barograph/ingest/quorum"
+	"github.com/barograph-db/barograph/ingest/replication/quorum"
 	"github.com/barograph-db/barograph/storage/frame"
 )
 

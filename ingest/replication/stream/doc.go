@@ -71,7 +71,7 @@
 //
 // Traffic between zones costs far more than the CPU time that it takes to avoid it. These figures are for frames of 1000
 // samples from node exporters with some 20,000 series, with both ends in one process on a 2 GHz Xeon
-// (go test -run '^$' -bench Stream ./ingest/stream):
+// (go test -run '^$' -bench Stream ./ingest/replication/stream):
 //
 //	                   bytes/sample        CPU ns/sample, both ends
 //	                  plain  compact           plain  compact
