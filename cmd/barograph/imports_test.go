@@ -49,7 +49,7 @@ var private = []struct {
 	},
 	{[]string{"ingest/feed"}, []string{"cmd", "ingest/merge"}, "the write path knows nothing of the change feed"},
 	{
-		[]string{"ingest/feed/backup", "ingest/feed/sender", "ingest/feed/standby"},
+		[]string{"ingest/feed/backup", "ingest/remotewrite/sender", "ingest/feed/standby"},
 		[]string{"cmd"},
 		"the feed imports none of its readers, and no reader imports another",
 	},

@@ -72,7 +72,7 @@ var fullTests = []choice{
 	{dir: "storage", tests: "Test.*Crash.*|Test.*PowerLoss.*|Test.*Conformance.*|TestBackfillRandomly", mode: invariants, args: "-thorough", replaces: true},
 	{dir: "cluster/gossip", tests: "TestFactsSpreadInPackets", args: "-large", replaces: true},
 	{dir: "cluster/discover", tests: "TestKubernetes", mode: kubernetes},
-	{dir: "ingest/feed/sender/client", tests: "Test.*", mode: clouds},
+	{dir: "ingest/remotewrite/sender/client", tests: "Test.*", mode: clouds},
 	{dir: distDir, tests: "Test.*", mode: dist, args: "-barograph=../../bin/barograph", replaces: true},
 
 	{dir: nodeDir, tests: "TestSimulation|TestFaultsInTwoZones|TestTargetsUnderFaults|TestPushesUnderFaults", mode: invariants, args: "-sim.first=SEED"},

@@ -20,8 +20,8 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/discover/kinds"
 	"github.com/barograph-db/barograph/cmd/barograph/access"
-	"github.com/barograph-db/barograph/ingest/feed/sender/client"
 	"github.com/barograph-db/barograph/ingest/otlp"
+	"github.com/barograph-db/barograph/ingest/remotewrite/sender/client"
 	"github.com/barograph-db/barograph/ingest/scrape/job"
 	"github.com/barograph-db/barograph/ruler/notify"
 	"github.com/barograph-db/barograph/ruler/rules"

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/barograph-db/barograph/ingest/feed/sender"
-	"github.com/barograph-db/barograph/ingest/feed/sender/client"
+	"github.com/barograph-db/barograph/ingest/remotewrite/sender"
+	"github.com/barograph-db/barograph/ingest/remotewrite/sender/client"
 )
 
 // RemoteWrite is barograph.remote_write. A reload changes it.

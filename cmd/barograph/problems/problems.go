@@ -11,7 +11,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/replica/horizon"
 	"github.com/barograph-db/barograph/cmd/barograph/retention"
 	"github.com/barograph-db/barograph/ingest/feed/backup"
-	"github.com/barograph-db/barograph/ingest/feed/sender"
+	"github.com/barograph-db/barograph/ingest/remotewrite/sender"
 	"github.com/barograph-db/barograph/querier/plan"
 	"github.com/barograph-db/barograph/storage"
 )

@@ -3,7 +3,7 @@ package sender
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/barograph-db/barograph/ingest/feed/sender/client"
+	"github.com/barograph-db/barograph/ingest/remotewrite/sender/client"
 )
 
 const destinationLabel = "destination"

@@ -11,7 +11,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/rpc"
-	"github.com/barograph-db/barograph/ingest/feed/sender/client"
+	"github.com/barograph-db/barograph/ingest/remotewrite/sender/client"
 )
 
 const (

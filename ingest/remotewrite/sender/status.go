@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/peers"
-	"github.com/barograph-db/barograph/ingest/feed/sender/client"
+	"github.com/barograph-db/barograph/ingest/remotewrite/sender/client"
 )
 
 // State says whether samples reach a destination.
