@@ -17,7 +17,7 @@ import (
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cluster/sitestatus"
 	"github.com/barograph-db/barograph/ingest/feed/standby"
-	"github.com/barograph-db/barograph/ingest/feed/standby/site"
+	"github.com/barograph-db/barograph/ingest/site"
 	"github.com/barograph-db/barograph/storage/base/backoff"
 )
 

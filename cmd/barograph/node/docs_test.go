@@ -20,7 +20,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/loopback"
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/ingest/feed/standby"
-	"github.com/barograph-db/barograph/ingest/feed/standby/site"
+	"github.com/barograph-db/barograph/ingest/site"
 	"github.com/barograph-db/barograph/storage/storagetest/golden"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/ingest/feed/standby/site"
+	"github.com/barograph-db/barograph/ingest/site"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
