@@ -47,7 +47,7 @@ var private = []struct {
 		[]string{"cluster", "cmd"},
 		"features reach the cluster through cluster/peers",
 	},
-	{[]string{"ingest/feed"}, []string{"cmd", "ingest/merge"}, "the write path knows nothing of the change feed"},
+	{[]string{"ingest/feed"}, []string{"cmd", "ingest/site/merge"}, "the write path knows nothing of the change feed"},
 	{
 		[]string{"ingest/feed/backup", "ingest/remotewrite/sender", "ingest/feed/standby"},
 		[]string{"cmd"},

@@ -7,7 +7,7 @@ import (
 
 	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/ingest/feed/standby"
-	"github.com/barograph-db/barograph/ingest/merge"
+	"github.com/barograph-db/barograph/ingest/site/merge"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
