@@ -1,5 +1,5 @@
 // Package remote carries requests between regions over HTTP. Queries over several regions (querier/regions) and
-// replication to a standby (ingest/feed/standby) both use it; each has its own messages.
+// replication to a standby (ingest/standby) both use it; each has its own messages.
 //
 // A request is the body of a POST. Any node of the other region can serve it, and streams the response. While the node
 // has nothing to send, it sends keep-alives, so the client can tell a slow response from a dead connection without a

@@ -16,8 +16,8 @@ import (
 
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cluster/sitestatus"
-	"github.com/barograph-db/barograph/ingest/feed/standby"
 	"github.com/barograph-db/barograph/ingest/site"
+	"github.com/barograph-db/barograph/ingest/standby"
 	"github.com/barograph-db/barograph/storage/base/backoff"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cluster/sitestatus"
-	"github.com/barograph-db/barograph/ingest/feed/standby"
+	"github.com/barograph-db/barograph/ingest/standby"
 )
 
 // standaloneError means that a node has no cluster.

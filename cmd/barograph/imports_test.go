@@ -49,7 +49,7 @@ var private = []struct {
 	},
 	{[]string{"ingest/feed"}, []string{"cmd", "ingest/site/merge"}, "the write path knows nothing of the change feed"},
 	{
-		[]string{"ingest/feed/backup", "ingest/remotewrite/sender", "ingest/feed/standby"},
+		[]string{"ingest/feed/backup", "ingest/remotewrite/sender", "ingest/standby"},
 		[]string{"cmd"},
 		"the feed imports none of its readers, and no reader imports another",
 	},
@@ -186,8 +186,8 @@ func TestImportRules(t *testing.T) {
 		{"querier/leaf", "storage/head"},
 		{"ruler", "cluster/consensus"},
 		{"ingest/replication/router", "ingest/feed"},
-		{"ingest/feed", "ingest/feed/standby/wire"},
-		{"ingest/feed/backup/archive", "ingest/feed/standby"},
+		{"ingest/feed", "ingest/standby/wire"},
+		{"ingest/feed/backup/archive", "ingest/standby"},
 		{"cmd/barograph/problems", "cmd/barograph/node"},
 	} {
 		require.NotEmpty(t, refusal(edge[0], edge[1]), edge)

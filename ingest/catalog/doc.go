@@ -3,7 +3,7 @@
 //
 //	                  ┌─► backup, snapshot ── Send ──► Importer: adds what the target lacks
 //	node ── Catalog ──┤
-//	                  └─► standby (ingest/feed/standby): mirrors the groups, and compares Digests to find those that changed
+//	                  └─► standby (ingest/standby): mirrors the groups, and compares Digests to find those that changed
 //
 // A catalog holds nothing that changes with each sample, so an idle cluster always has the same one. The values of pushed
 // groups and the state of alerting rules are read from the samples instead. A catalog is therefore imported after its samples.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/sitestatus"
-	"github.com/barograph-db/barograph/ingest/feed/standby"
+	"github.com/barograph-db/barograph/ingest/standby"
 )
 
 // reportActive completes the report of one of two active sites.

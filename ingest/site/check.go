@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/barograph-db/barograph/ingest/feed/standby"
+	"github.com/barograph-db/barograph/ingest/standby"
 )
 
 // Readiness says whether a failover to this site would work.

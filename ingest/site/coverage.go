@@ -1,7 +1,7 @@
 package site
 
 import (
-	"github.com/barograph-db/barograph/ingest/feed/standby"
+	"github.com/barograph-db/barograph/ingest/standby"
 	"github.com/barograph-db/barograph/storage/series"
 )
 

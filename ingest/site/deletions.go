@@ -2,7 +2,7 @@ package site
 
 import (
 	"github.com/barograph-db/barograph/ingest/feed"
-	"github.com/barograph-db/barograph/ingest/feed/standby"
+	"github.com/barograph-db/barograph/ingest/standby"
 )
 
 // OwnDeletions implements standby.Options.OwnDeletions. If a former primary copied these samples back, its successor would take

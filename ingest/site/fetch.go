@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/ingest/feed"
-	"github.com/barograph-db/barograph/ingest/feed/standby"
+	"github.com/barograph-db/barograph/ingest/standby"
 )
 
 // mergedRetention is how long a primary remembers a merge. A standby that has not heard of it by then is merged again.

@@ -10,8 +10,8 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/barograph-db/barograph/ingest/catalog"
-	"github.com/barograph-db/barograph/ingest/feed/standby"
 	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/standby"
 )
 
 // mergeGrace is how long a former primary leaves its groups as they are, so that its successor finds only its own changes.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/sitestatus"
-	"github.com/barograph-db/barograph/ingest/feed/standby"
+	"github.com/barograph-db/barograph/ingest/standby"
 )
 
 const (

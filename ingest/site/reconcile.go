@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/ingest/feed"
-	"github.com/barograph-db/barograph/ingest/feed/standby"
 	"github.com/barograph-db/barograph/ingest/site/merge"
+	"github.com/barograph-db/barograph/ingest/standby"
 	"github.com/barograph-db/barograph/storage/series"
 )
 

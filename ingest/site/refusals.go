@@ -9,7 +9,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/ingest"
-	"github.com/barograph-db/barograph/ingest/feed/standby"
+	"github.com/barograph-db/barograph/ingest/standby"
 	"github.com/barograph-db/barograph/storage/base/backoff"
 	"github.com/barograph-db/barograph/storage/base/wallclock"
 	"github.com/barograph-db/barograph/storage/series"

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/sitestatus"
-	"github.com/barograph-db/barograph/ingest/feed/standby"
+	"github.com/barograph-db/barograph/ingest/standby"
 	"github.com/barograph-db/barograph/storage/base/redact"
 	"github.com/barograph-db/barograph/storage/coverage"
 )

@@ -11,8 +11,8 @@ import (
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/ingest/feed"
-	"github.com/barograph-db/barograph/ingest/feed/standby"
 	"github.com/barograph-db/barograph/ingest/site/merge"
+	"github.com/barograph-db/barograph/ingest/standby"
 	"github.com/barograph-db/barograph/storage/series"
 )
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/barograph-db/barograph/ingest/feed/standby"
+	"github.com/barograph-db/barograph/ingest/standby"
 )
 
 // view is what this node knows of the other sites.

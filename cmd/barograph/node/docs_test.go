@@ -19,8 +19,8 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/loopback"
 	"github.com/barograph-db/barograph/cluster/peers"
-	"github.com/barograph-db/barograph/ingest/feed/standby"
 	"github.com/barograph-db/barograph/ingest/site"
+	"github.com/barograph-db/barograph/ingest/standby"
 	"github.com/barograph-db/barograph/storage/storagetest/golden"
 )
 

@@ -20,9 +20,9 @@ import (
 
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/ingest/feed"
-	"github.com/barograph-db/barograph/ingest/feed/standby"
-	"github.com/barograph-db/barograph/ingest/feed/standby/source"
-	"github.com/barograph-db/barograph/ingest/feed/standby/wire"
+	"github.com/barograph-db/barograph/ingest/standby"
+	"github.com/barograph-db/barograph/ingest/standby/source"
+	"github.com/barograph-db/barograph/ingest/standby/wire"
 	"github.com/barograph-db/barograph/storage/storagetest"
 )
 

@@ -6,7 +6,7 @@ import (
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cluster/recovery"
 	"github.com/barograph-db/barograph/ingest/feed"
-	"github.com/barograph-db/barograph/ingest/feed/standby"
+	"github.com/barograph-db/barograph/ingest/standby"
 )
 
 // reseed is recovery.Options.Reseed for the states that a standalone node has, too.

@@ -11,9 +11,9 @@ import (
 
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
-	"github.com/barograph-db/barograph/ingest/feed/standby"
 	"github.com/barograph-db/barograph/ingest/remotewrite/sender"
 	"github.com/barograph-db/barograph/ingest/remotewrite/sender/client"
+	"github.com/barograph-db/barograph/ingest/standby"
 	"github.com/barograph-db/barograph/storage/base/envelope"
 	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/frame"

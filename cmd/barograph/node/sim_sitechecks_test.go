@@ -12,7 +12,7 @@ import (
 
 	"github.com/prometheus/common/model"
 
-	"github.com/barograph-db/barograph/ingest/feed/standby"
+	"github.com/barograph-db/barograph/ingest/standby"
 )
 
 const (

@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cmd/barograph/config"
-	"github.com/barograph-db/barograph/ingest/feed/standby"
+	"github.com/barograph-db/barograph/ingest/standby"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/barograph-db/barograph/ingest/feed/standby"
+	"github.com/barograph-db/barograph/ingest/standby"
 )
 
 const demotePath = "/api/v1/cluster/demote"

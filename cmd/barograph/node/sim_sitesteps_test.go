@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/barograph-db/barograph/ingest/feed/standby"
+	"github.com/barograph-db/barograph/ingest/standby"
 )
 
 const promotePath = "/api/v1/cluster/promote?wait=false"

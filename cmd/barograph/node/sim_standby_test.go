@@ -20,8 +20,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/ingest/catalog"
-	"github.com/barograph-db/barograph/ingest/feed/standby/source"
-	"github.com/barograph-db/barograph/ingest/feed/standby/wire"
+	"github.com/barograph-db/barograph/ingest/standby/source"
+	"github.com/barograph-db/barograph/ingest/standby/wire"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )

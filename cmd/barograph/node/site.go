@@ -17,12 +17,12 @@ import (
 	"github.com/barograph-db/barograph/cmd/barograph/server"
 	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/ingest/feed"
-	"github.com/barograph-db/barograph/ingest/feed/standby"
 	"github.com/barograph-db/barograph/ingest/push"
 	"github.com/barograph-db/barograph/ingest/remotewrite/sender"
 	"github.com/barograph-db/barograph/ingest/scrape"
 	"github.com/barograph-db/barograph/ingest/scrape/job"
 	"github.com/barograph-db/barograph/ingest/site"
+	"github.com/barograph-db/barograph/ingest/standby"
 	"github.com/barograph-db/barograph/storage/base/backoff"
 )
 

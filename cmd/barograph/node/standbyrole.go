@@ -4,7 +4,7 @@ import (
 	"errors"
 	"os"
 
-	"github.com/barograph-db/barograph/ingest/feed/standby"
+	"github.com/barograph-db/barograph/ingest/standby"
 )
 
 // saveInitialRole writes the role file of a standby or a secondary whose role has never changed. That tells barograph import that the

@@ -8,7 +8,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/ingest/feed/backup"
-	"github.com/barograph-db/barograph/ingest/feed/standby/source"
+	"github.com/barograph-db/barograph/ingest/standby/source"
 	"github.com/barograph-db/barograph/querier/regions"
 	"github.com/barograph-db/barograph/storage/base/envelope"
 )

@@ -15,8 +15,8 @@ import (
 	"github.com/barograph-db/barograph/cluster/throttle"
 	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/ingest/feed"
-	"github.com/barograph-db/barograph/ingest/feed/standby/source"
-	"github.com/barograph-db/barograph/ingest/feed/standby/wire"
+	"github.com/barograph-db/barograph/ingest/standby/source"
+	"github.com/barograph-db/barograph/ingest/standby/wire"
 	"github.com/barograph-db/barograph/storage/coverage"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/ingest/feed"
-	"github.com/barograph-db/barograph/ingest/feed/standby/source"
+	"github.com/barograph-db/barograph/ingest/standby/source"
 	"github.com/barograph-db/barograph/storage/base/backoff"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"

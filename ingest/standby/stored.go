@@ -11,7 +11,7 @@ import (
 	"unsafe"
 
 	"github.com/barograph-db/barograph/ingest/feed"
-	"github.com/barograph-db/barograph/ingest/feed/standby/wire"
+	"github.com/barograph-db/barograph/ingest/standby/wire"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
 )

@@ -12,7 +12,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/throttle"
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/feed"
-	"github.com/barograph-db/barograph/ingest/feed/standby/wire"
+	"github.com/barograph-db/barograph/ingest/standby/wire"
 )
 
 const (

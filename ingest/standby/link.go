@@ -13,8 +13,8 @@ import (
 	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cluster/remote"
 	"github.com/barograph-db/barograph/cluster/throttle"
-	"github.com/barograph-db/barograph/ingest/feed/standby/source"
-	"github.com/barograph-db/barograph/ingest/feed/standby/wire"
+	"github.com/barograph-db/barograph/ingest/standby/source"
+	"github.com/barograph-db/barograph/ingest/standby/wire"
 	"github.com/barograph-db/barograph/storage/base/backoff"
 )
 

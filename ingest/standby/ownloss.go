@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/barograph-db/barograph/ingest/feed/standby/wire"
+	"github.com/barograph-db/barograph/ingest/standby/wire"
 )
 
 // recheckAfterLoss adds the primary's whole history to the changes of a round, once for each loss of this site. It returns the
