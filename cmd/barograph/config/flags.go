@@ -11,9 +11,9 @@ import (
 
 	"github.com/alecthomas/kingpin/v2"
 
+	"github.com/barograph-db/barograph/cluster/fitness"
 	"github.com/barograph-db/barograph/cluster/trust"
 	"github.com/barograph-db/barograph/cmd/barograph/access"
-	"github.com/barograph-db/barograph/cmd/barograph/internal/fitness"
 	"github.com/barograph-db/barograph/storage/base/redact"
 	"github.com/barograph-db/barograph/storage/wal"
 )

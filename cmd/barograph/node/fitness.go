@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster"
-	"github.com/barograph-db/barograph/cmd/barograph/internal/fitness"
+	"github.com/barograph-db/barograph/cluster/fitness"
 )
 
 // lastWordsTimeout limits how long an alarm or a log message may delay an exit.

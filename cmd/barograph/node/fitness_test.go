@@ -16,7 +16,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/cmd/barograph/internal/fitness"
+	"github.com/barograph-db/barograph/cluster/fitness"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 

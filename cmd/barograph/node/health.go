@@ -5,8 +5,8 @@ import (
 	"net/http"
 
 	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/cluster/fitness"
 	"github.com/barograph-db/barograph/cmd/barograph/access"
-	"github.com/barograph-db/barograph/cmd/barograph/internal/fitness"
 	"github.com/barograph-db/barograph/cmd/barograph/problems"
 	"github.com/barograph-db/barograph/cmd/barograph/server"
 )

@@ -16,6 +16,7 @@ import (
 	"github.com/prometheus/common/version"
 
 	"github.com/barograph-db/barograph/cluster/discover"
+	"github.com/barograph-db/barograph/cluster/fitness"
 	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cluster/trust"
 	"github.com/barograph-db/barograph/cluster/upgrade"
@@ -23,7 +24,6 @@ import (
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/gctuner"
 	"github.com/barograph-db/barograph/cmd/barograph/internal/datadir"
-	"github.com/barograph-db/barograph/cmd/barograph/internal/fitness"
 	"github.com/barograph-db/barograph/cmd/barograph/page"
 	"github.com/barograph-db/barograph/cmd/barograph/problems"
 	"github.com/barograph-db/barograph/cmd/barograph/retention/general"

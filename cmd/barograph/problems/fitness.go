@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/barograph-db/barograph/cluster"
-	"github.com/barograph-db/barograph/cmd/barograph/internal/fitness"
+	"github.com/barograph-db/barograph/cluster/fitness"
 	"github.com/barograph-db/barograph/ruler/alertmanager"
 )
 
