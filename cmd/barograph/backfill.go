@@ -11,7 +11,7 @@ import (
 	"github.com/alecthomas/kingpin/v2"
 	"github.com/prometheus/prometheus/prompb"
 
-	"github.com/barograph-db/barograph/cmd/barograph/internal/backfill"
+	"github.com/barograph-db/barograph/cmd/barograph/migrate/backfill"
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/ruler/rules"
 )

@@ -8,7 +8,7 @@ import (
 	"github.com/alecthomas/kingpin/v2"
 	"github.com/prometheus/prometheus/promql/parser"
 
-	"github.com/barograph-db/barograph/cmd/barograph/compare"
+	"github.com/barograph-db/barograph/cmd/barograph/migrate/compare"
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/querier/selectors"
 	"github.com/barograph-db/barograph/storage/base/textfile"

@@ -6,7 +6,7 @@ import (
 
 	"github.com/alecthomas/kingpin/v2"
 
-	"github.com/barograph-db/barograph/cmd/barograph/export"
+	"github.com/barograph-db/barograph/cmd/barograph/migrate/export"
 )
 
 // exportMemoryLimit is the soft limit of an export. It leaves room for the index of a block, which is mapped into memory.

@@ -16,7 +16,7 @@ import (
 	"github.com/alecthomas/kingpin/v2"
 
 	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
-	"github.com/barograph-db/barograph/cmd/barograph/dirimport"
+	"github.com/barograph-db/barograph/cmd/barograph/migrate/dirimport"
 	"github.com/barograph-db/barograph/ingest/bulk"
 	"github.com/barograph-db/barograph/storage/base/httpretry"
 	"github.com/barograph-db/barograph/storage/base/textfile"

@@ -11,7 +11,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
-	"github.com/barograph-db/barograph/cmd/barograph/dirimport"
+	"github.com/barograph-db/barograph/cmd/barograph/migrate/dirimport"
 	"github.com/barograph-db/barograph/ingest/bulk"
 	"github.com/barograph-db/barograph/ingest/textimport"
 	"github.com/barograph-db/barograph/storage/base/textfile"

@@ -15,7 +15,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
-	"github.com/barograph-db/barograph/cmd/barograph/dirimport"
+	"github.com/barograph-db/barograph/cmd/barograph/migrate/dirimport"
 	"github.com/barograph-db/barograph/storage/base/httpretry"
 	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/series"

@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/barograph-db/barograph/cmd/barograph/export"
+	"github.com/barograph-db/barograph/cmd/barograph/migrate/export"
 	"github.com/barograph-db/barograph/storage/base/textfile"
 )
 

@@ -6,7 +6,7 @@ import (
 	"github.com/alecthomas/kingpin/v2"
 	"github.com/alecthomas/units"
 
-	"github.com/barograph-db/barograph/cmd/barograph/urlsource"
+	"github.com/barograph-db/barograph/cmd/barograph/migrate/urlsource"
 )
 
 // urlFlags are the flags of import that apply only to a running server.

@@ -15,7 +15,7 @@ import (
 	"github.com/prometheus/prometheus/promql/parser"
 
 	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
-	"github.com/barograph-db/barograph/cmd/barograph/dirimport"
+	"github.com/barograph-db/barograph/cmd/barograph/migrate/dirimport"
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/bulk"
 	"github.com/barograph-db/barograph/ingest/catalog"

@@ -23,7 +23,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/loopback"
-	"github.com/barograph-db/barograph/cmd/barograph/compare"
+	"github.com/barograph-db/barograph/cmd/barograph/migrate/compare"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 

@@ -12,9 +12,9 @@ import (
 	"github.com/prometheus/prometheus/prompb"
 
 	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
-	"github.com/barograph-db/barograph/cmd/barograph/compare"
-	"github.com/barograph-db/barograph/cmd/barograph/export"
-	"github.com/barograph-db/barograph/cmd/barograph/internal/backfill"
+	"github.com/barograph-db/barograph/cmd/barograph/migrate/backfill"
+	"github.com/barograph-db/barograph/cmd/barograph/migrate/compare"
+	"github.com/barograph-db/barograph/cmd/barograph/migrate/export"
 	"github.com/barograph-db/barograph/ruler/rules"
 	"github.com/barograph-db/barograph/storage/base/backoff"
 	"github.com/barograph-db/barograph/storage/coverage"

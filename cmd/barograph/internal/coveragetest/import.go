@@ -15,8 +15,8 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 
-	"github.com/barograph-db/barograph/cmd/barograph/dirimport"
-	"github.com/barograph-db/barograph/cmd/barograph/urlsource"
+	"github.com/barograph-db/barograph/cmd/barograph/migrate/dirimport"
+	"github.com/barograph-db/barograph/cmd/barograph/migrate/urlsource"
 	"github.com/barograph-db/barograph/ingest/bulk"
 	"github.com/barograph-db/barograph/storage/bundle"
 	"github.com/barograph-db/barograph/storage/chunk"

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/barograph-db/barograph/cmd/barograph/export"
+	"github.com/barograph-db/barograph/cmd/barograph/migrate/export"
 	"github.com/barograph-db/barograph/ingest/bulk"
 	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/ingest/feed/backup/restore"
