@@ -51,7 +51,7 @@ INVARIANTS := -ldflags=-checklinkname=0 -tags invariants,stalls
 RACE_ALL := CGO_ENABLED=1 BAROGRAPH_TEST_RACE=all $(GO) test -race $(INVARIANTS),pebblegozstd
 
 # The sources of the web UI. Its built files are in the repository.
-PAGE     := cmd/barograph/page
+PAGE     := cmd/barograph/web/page
 
 .DEFAULT_GOAL := help
 .PHONY: help go build run test test-changed test-ci test-long check fmt lint page page-tour page-bench dashboard-notes browser generate tidy golden fuzz bench aged-drill timing differential sim sim-long sim-month failover upgrade outage years backup-test remote-write-test regions-test active-sites crash stress cover clean
@@ -112,7 +112,7 @@ lint: go ## run the Go linters
 	$(GO) run ./cmd/checkcode assignments $(NEW_CODE_SINCE)
 
 generate: go ## write the docs that are made from the code
-	$(GO) test -count=1 -tags short -run TestDocs ./cmd/barograph/node/ ./cmd/barograph/access/ -golden
+	$(GO) test -count=1 -tags short -run TestDocs ./cmd/barograph/node/ ./cmd/barograph/web/access/ -golden
 	$(GO) test -count=1 -tags short -run TestDocsOfCommands ./cmd/barograph/ -golden
 
 tidy: go ## tidy go.mod; a test of a dependency needs a module that is gone, hence -e

@@ -2,7 +2,7 @@ module github.com/barograph-db/barograph
 
 go 1.27.4
 
-ignore ./cmd/barograph/page/node_modules
+ignore ./cmd/barograph/web/page/node_modules
 
 require (
 	github.com/KimMachineGun/automemlimit v1.0.2

@@ -35,5 +35,5 @@ jobs:
         with:
           node-version: 26
           cache: npm
-          cache-dependency-path: cmd/barograph/page/package-lock.json
+          cache-dependency-path: cmd/barograph/web/page/package-lock.json
       - run: make check test

@@ -7,10 +7,10 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/barograph-db/barograph/cmd/barograph/access"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/problems"
-	"github.com/barograph-db/barograph/cmd/barograph/webconfig"
+	"github.com/barograph-db/barograph/cmd/barograph/web/access"
+	"github.com/barograph-db/barograph/cmd/barograph/web/webconfig"
 )
 
 // access notes what a node needs in order to serve other machines, and to start in a cluster. The flags that decide this are

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster"
-	"github.com/barograph-db/barograph/cmd/barograph/server"
+	"github.com/barograph-db/barograph/cmd/barograph/web/server"
 )
 
 // printActiveRole prints the role of one of two active sites.

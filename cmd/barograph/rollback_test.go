@@ -10,8 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/cmd/barograph/access/oidc"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
+	"github.com/barograph-db/barograph/cmd/barograph/web/access/oidc"
 )
 
 // A release refuses to start with a flag or a key that it does not know. Never add a line to the recorded list.

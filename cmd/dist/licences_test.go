@@ -12,7 +12,7 @@ import (
 
 // The list of the web page's licences has the versions that the page is built with.
 func TestPageLicences(t *testing.T) {
-	text, err := os.ReadFile("../../cmd/barograph/page/package-lock.json")
+	text, err := os.ReadFile("../barograph/web/page/package-lock.json")
 	require.NoError(t, err)
 	var lock struct {
 		Packages map[string]struct{ Version string }
@@ -26,7 +26,7 @@ func TestPageLicences(t *testing.T) {
 		require.Equal(t, lock.Packages["node_modules/"+p.name].Version, p.version, "%s: run make dist-licences", p.name)
 		require.NotEmpty(t, p.texts[0])
 	}
-	manifest, err := os.ReadFile("../../cmd/barograph/page/package.json")
+	manifest, err := os.ReadFile("../barograph/web/page/package.json")
 	require.NoError(t, err)
 	var page struct{ Dependencies map[string]string }
 	require.NoError(t, json.Unmarshal(manifest, &page))

@@ -25,7 +25,7 @@ const freshSeed = "SEED"
 const (
 	nodeDir    = "cmd/barograph/node"
 	e2eDir     = "cmd/barograph/e2e"
-	browserDir = "cmd/barograph/page/browser"
+	browserDir = "cmd/barograph/web/page/browser"
 	distDir    = "cmd/dist"
 )
 

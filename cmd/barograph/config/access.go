@@ -7,8 +7,8 @@ import (
 	"github.com/prometheus/exporter-toolkit/web"
 	"go.yaml.in/yaml/v2"
 
-	"github.com/barograph-db/barograph/cmd/barograph/access"
-	"github.com/barograph-db/barograph/cmd/barograph/webconfig"
+	"github.com/barograph-db/barograph/cmd/barograph/web/access"
+	"github.com/barograph-db/barograph/cmd/barograph/web/webconfig"
 )
 
 // Users returns the users of barograph.access, or nil if the file does not have that section or disables it.

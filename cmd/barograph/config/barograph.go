@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/barograph-db/barograph/cmd/barograph/access"
+	"github.com/barograph-db/barograph/cmd/barograph/web/access"
 	"github.com/barograph-db/barograph/ingest/dedup"
 	"github.com/barograph-db/barograph/ingest/limit"
 	"github.com/barograph-db/barograph/ingest/push"

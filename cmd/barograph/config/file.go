@@ -19,7 +19,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/barograph-db/barograph/cluster/discover/kinds"
-	"github.com/barograph-db/barograph/cmd/barograph/access"
+	"github.com/barograph-db/barograph/cmd/barograph/web/access"
 	"github.com/barograph-db/barograph/ingest/otlp"
 	"github.com/barograph-db/barograph/ingest/remotewrite/sender/client"
 	"github.com/barograph-db/barograph/ingest/scrape/job"

@@ -13,7 +13,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/fitness"
 	"github.com/barograph-db/barograph/cluster/trust"
-	"github.com/barograph-db/barograph/cmd/barograph/access"
+	"github.com/barograph-db/barograph/cmd/barograph/web/access"
 	"github.com/barograph-db/barograph/storage/base/redact"
 	"github.com/barograph-db/barograph/storage/wal"
 )

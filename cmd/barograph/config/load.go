@@ -10,7 +10,7 @@ import (
 	"github.com/prometheus/common/model"
 
 	"github.com/barograph-db/barograph/cluster/discover/kinds"
-	"github.com/barograph-db/barograph/cmd/barograph/access"
+	"github.com/barograph-db/barograph/cmd/barograph/web/access"
 	"github.com/barograph-db/barograph/ingest/otlp"
 	"github.com/barograph-db/barograph/ingest/scrape/job"
 	"github.com/barograph-db/barograph/querier"

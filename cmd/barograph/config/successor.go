@@ -11,7 +11,7 @@ import (
 	commonconfig "github.com/prometheus/common/config"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/barograph-db/barograph/cmd/barograph/access"
+	"github.com/barograph-db/barograph/cmd/barograph/web/access"
 	"github.com/barograph-db/barograph/storage/base/textfile"
 )
 

@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/exporter-toolkit/web"
 	"go.yaml.in/yaml/v2"
 
-	"github.com/barograph-db/barograph/cmd/barograph/webconfig"
+	"github.com/barograph-db/barograph/cmd/barograph/web/webconfig"
 	"github.com/barograph-db/barograph/storage/base/yamlfile"
 )
 

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/placement"
-	"github.com/barograph-db/barograph/cmd/barograph/access"
-	"github.com/barograph-db/barograph/cmd/barograph/audit"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
+	"github.com/barograph-db/barograph/cmd/barograph/web/access"
+	"github.com/barograph-db/barograph/cmd/barograph/web/audit"
 	"github.com/barograph-db/barograph/storage/base/backoff"
 	"github.com/barograph-db/barograph/storage/base/durable"
 	userscope "github.com/barograph-db/barograph/storage/scope"

@@ -16,7 +16,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/loopback"
 	"github.com/barograph-db/barograph/cluster/trust/trusttest"
-	"github.com/barograph-db/barograph/cmd/barograph/access"
+	"github.com/barograph-db/barograph/cmd/barograph/web/access"
 )
 
 // guardHash is a bcrypt hash of no known password.

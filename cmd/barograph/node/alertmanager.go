@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/barograph-db/barograph/cmd/barograph/audit"
+	"github.com/barograph-db/barograph/cmd/barograph/web/audit"
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/ruler/alertmanager"
 	"github.com/barograph-db/barograph/ruler/alertmanager/state"

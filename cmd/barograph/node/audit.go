@@ -5,9 +5,9 @@ import (
 	"path/filepath"
 	"sync"
 
-	"github.com/barograph-db/barograph/cmd/barograph/audit"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
-	"github.com/barograph-db/barograph/cmd/barograph/querylog"
+	"github.com/barograph-db/barograph/cmd/barograph/web/audit"
+	"github.com/barograph-db/barograph/cmd/barograph/web/querylog"
 	"github.com/barograph-db/barograph/querier"
 )
 

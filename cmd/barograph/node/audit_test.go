@@ -12,8 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/cmd/barograph/access"
-	"github.com/barograph-db/barograph/cmd/barograph/audit"
+	"github.com/barograph-db/barograph/cmd/barograph/web/access"
+	"github.com/barograph-db/barograph/cmd/barograph/web/audit"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 

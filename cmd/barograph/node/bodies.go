@@ -3,8 +3,8 @@ package node
 import (
 	"net/http"
 
-	"github.com/barograph-db/barograph/cmd/barograph/access"
-	"github.com/barograph-db/barograph/cmd/barograph/server"
+	"github.com/barograph-db/barograph/cmd/barograph/web/access"
+	"github.com/barograph-db/barograph/cmd/barograph/web/server"
 	userscope "github.com/barograph-db/barograph/storage/scope"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cluster/replica/move"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
-	"github.com/barograph-db/barograph/cmd/barograph/webconfig"
+	"github.com/barograph-db/barograph/cmd/barograph/web/webconfig"
 	"github.com/barograph-db/barograph/ingest/replication/gather"
 	"github.com/barograph-db/barograph/storage"
 )

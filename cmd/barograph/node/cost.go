@@ -9,9 +9,9 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/replica/deletions"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
-	"github.com/barograph-db/barograph/cmd/barograph/dashboards"
 	"github.com/barograph-db/barograph/cmd/barograph/readers"
 	"github.com/barograph-db/barograph/cmd/barograph/retention"
+	"github.com/barograph-db/barograph/cmd/barograph/web/dashboards"
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/relabeling"
 	"github.com/barograph-db/barograph/querier/usage"

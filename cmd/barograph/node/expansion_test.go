@@ -23,7 +23,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/loopback"
-	"github.com/barograph-db/barograph/cmd/barograph/page"
+	"github.com/barograph-db/barograph/cmd/barograph/web/page"
 	"github.com/barograph-db/barograph/ingest/push"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/cmd/barograph/access/oidc/oidctest"
+	"github.com/barograph-db/barograph/cmd/barograph/web/access/oidc/oidctest"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 

@@ -16,7 +16,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/loopback"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
-	"github.com/barograph-db/barograph/cmd/barograph/server"
+	"github.com/barograph-db/barograph/cmd/barograph/web/server"
 	"github.com/barograph-db/barograph/ingest/intake"
 	"github.com/barograph-db/barograph/ingest/limit"
 	"github.com/barograph-db/barograph/ingest/push"

@@ -16,9 +16,9 @@ import (
 	"github.com/prometheus/prometheus/tsdb/chunkenc"
 
 	"github.com/barograph-db/barograph/cluster/protocol"
-	"github.com/barograph-db/barograph/cmd/barograph/access"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
-	"github.com/barograph-db/barograph/cmd/barograph/server"
+	"github.com/barograph-db/barograph/cmd/barograph/web/access"
+	"github.com/barograph-db/barograph/cmd/barograph/web/server"
 	"github.com/barograph-db/barograph/ingest/push"
 	"github.com/barograph-db/barograph/ingest/scrape/job"
 	"github.com/barograph-db/barograph/querier"

@@ -9,8 +9,8 @@ import (
 	promconfig "github.com/prometheus/common/config"
 
 	"github.com/barograph-db/barograph/cluster/remote"
-	"github.com/barograph-db/barograph/cmd/barograph/access"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
+	"github.com/barograph-db/barograph/cmd/barograph/web/access"
 	"github.com/barograph-db/barograph/querier/api"
 	"github.com/barograph-db/barograph/querier/regions"
 )

@@ -9,11 +9,11 @@ import (
 
 	"github.com/prometheus/common/version"
 
-	"github.com/barograph-db/barograph/cmd/barograph/access"
-	"github.com/barograph-db/barograph/cmd/barograph/audit"
 	"github.com/barograph-db/barograph/cmd/barograph/autoreload"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/problems"
+	"github.com/barograph-db/barograph/cmd/barograph/web/access"
+	"github.com/barograph-db/barograph/cmd/barograph/web/audit"
 	"github.com/barograph-db/barograph/ruler/alertmanager"
 	"github.com/barograph-db/barograph/storage/base/yamlfile"
 )

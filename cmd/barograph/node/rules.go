@@ -11,7 +11,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
-	"github.com/barograph-db/barograph/cmd/barograph/audit"
+	"github.com/barograph-db/barograph/cmd/barograph/web/audit"
 	"github.com/barograph-db/barograph/querier/leaf"
 	"github.com/barograph-db/barograph/ruler"
 	"github.com/barograph-db/barograph/ruler/alert"

@@ -15,8 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cmd/barograph/config"
-	"github.com/barograph-db/barograph/cmd/barograph/internal/refused"
 	"github.com/barograph-db/barograph/cmd/barograph/problems"
+	"github.com/barograph-db/barograph/cmd/barograph/web/refused"
 	"github.com/barograph-db/barograph/storage"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )

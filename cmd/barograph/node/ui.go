@@ -7,8 +7,8 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
-	"github.com/barograph-db/barograph/cmd/barograph/access"
-	"github.com/barograph-db/barograph/cmd/barograph/overview"
+	"github.com/barograph-db/barograph/cmd/barograph/web/access"
+	"github.com/barograph-db/barograph/cmd/barograph/web/overview"
 	"github.com/barograph-db/barograph/ingest/push"
 	"github.com/barograph-db/barograph/querier/regions"
 	userscope "github.com/barograph-db/barograph/storage/scope"

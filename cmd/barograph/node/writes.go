@@ -6,8 +6,8 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
-	"github.com/barograph-db/barograph/cmd/barograph/overview"
 	"github.com/barograph-db/barograph/cmd/barograph/problems"
+	"github.com/barograph-db/barograph/cmd/barograph/web/overview"
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/admission"
 	"github.com/barograph-db/barograph/ingest/dedup"

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/cmd/barograph/internal/refused"
+	"github.com/barograph-db/barograph/cmd/barograph/web/refused"
 )
 
 // sending returns a client that has tried to write twice, some time apart.

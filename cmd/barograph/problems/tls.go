@@ -10,7 +10,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cluster/trust"
-	"github.com/barograph-db/barograph/cmd/barograph/webconfig"
+	"github.com/barograph-db/barograph/cmd/barograph/web/webconfig"
 	"github.com/barograph-db/barograph/storage/base/secretfile"
 )
 

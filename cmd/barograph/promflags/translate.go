@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/barograph-db/barograph/cmd/barograph/access"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
+	"github.com/barograph-db/barograph/cmd/barograph/web/access"
 )
 
 // Subdirectory has a node's data within Prometheus' data directory. Prometheus ignores it, and the node writes nowhere else.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/cmd/barograph/access"
+	"github.com/barograph-db/barograph/cmd/barograph/web/access"
 )
 
 func TestTranslate(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"github.com/prometheus/prometheus/promql/parser"
 
 	"github.com/barograph-db/barograph/cmd/barograph/config"
-	"github.com/barograph-db/barograph/cmd/barograph/dashboards"
+	"github.com/barograph-db/barograph/cmd/barograph/web/dashboards"
 	"github.com/barograph-db/barograph/ingest/relabeling"
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/querier/api"

@@ -39,7 +39,7 @@ func Escape(s, keep string) string {
 
 // unsafeRune reports whether r is a control character, a line separator or an invisible formatting character. Joiners
 // and the formatting characters above U+FFFF are safe: some scripts and emoji need them. The web page has the same
-// rule in cmd/barograph/page/src/app/escape.ts.
+// rule in cmd/barograph/web/page/src/app/escape.ts.
 func unsafeRune(r rune) bool {
 	switch {
 	case r < utf8.RuneSelf:

@@ -12,7 +12,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/barograph-db/barograph/cluster/trust"
-	"github.com/barograph-db/barograph/cmd/barograph/internal/refused"
+	"github.com/barograph-db/barograph/cmd/barograph/web/refused"
 	"github.com/barograph-db/barograph/storage/base/backoff"
 	"github.com/barograph-db/barograph/storage/base/yamlfile"
 )

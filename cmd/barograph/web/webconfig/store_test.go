@@ -24,7 +24,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/simnet"
 	"github.com/barograph-db/barograph/cluster/trust/trusttest"
-	"github.com/barograph-db/barograph/cmd/barograph/internal/refused"
+	"github.com/barograph-db/barograph/cmd/barograph/web/refused"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/barograph-db/barograph/cmd/barograph/internal/refused"
+	"github.com/barograph-db/barograph/cmd/barograph/web/refused"
 )
 
 // An Audience says whom a node serves while it has no users.

@@ -17,7 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
-	"github.com/barograph-db/barograph/cmd/barograph/access/oidc/oidctest"
+	"github.com/barograph-db/barograph/cmd/barograph/web/access/oidc/oidctest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cmd/barograph/config"
-	"github.com/barograph-db/barograph/cmd/barograph/webconfig"
+	"github.com/barograph-db/barograph/cmd/barograph/web/webconfig"
 )
 
 // The settings of HTTP/2.

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/barograph-db/barograph/cmd/barograph/page"
+	"github.com/barograph-db/barograph/cmd/barograph/web/page"
 )
 
 // ServeLogin makes a browser ask for a password even if there is an anonymous user, and then leads to the page that the parameter

@@ -7,7 +7,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/barograph-db/barograph/cmd/barograph/access/oidc"
+	"github.com/barograph-db/barograph/cmd/barograph/web/access/oidc"
 	"github.com/barograph-db/barograph/storage/base/yamlfile"
 )
 

@@ -1,4 +1,4 @@
-module github.com/barograph-db/barograph/cmd/barograph/page/browser
+module github.com/barograph-db/barograph/cmd/barograph/web/page/browser
 
 go 1.27.4
 
@@ -15,4 +15,4 @@ require (
 	go.yaml.in/yaml/v3 v3.0.6 // indirect
 )
 
-replace github.com/barograph-db/barograph => ../../../..
+replace github.com/barograph-db/barograph => ../../../../..

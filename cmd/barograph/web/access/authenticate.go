@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/barograph-db/barograph/cmd/barograph/access/oidc"
+	"github.com/barograph-db/barograph/cmd/barograph/web/access/oidc"
 	"github.com/barograph-db/barograph/storage/scope"
 )
 

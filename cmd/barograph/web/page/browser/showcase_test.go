@@ -183,7 +183,7 @@ func (s showcase) waitFor(exprs ...string) {
 // inventOwnHistory extends the metrics of the nodes into the past, around their present values and rates, so that pictures of their
 // graphs are not nearly empty. It covers the metrics that the shipped dashboards use.
 func (s showcase) inventOwnHistory() {
-	files, err := filepath.Glob("../../../../docs/grafana/barograph-*.json")
+	files, err := filepath.Glob("../../../../../docs/grafana/barograph-*.json")
 	require.NoError(s.t, err)
 	names := map[string]bool{}
 	for _, file := range files {

@@ -9,8 +9,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/barograph-db/barograph/cmd/barograph/access/oidc"
-	"github.com/barograph-db/barograph/cmd/barograph/internal/refused"
+	"github.com/barograph-db/barograph/cmd/barograph/web/access/oidc"
+	"github.com/barograph-db/barograph/cmd/barograph/web/refused"
 	"github.com/barograph-db/barograph/storage/scope"
 )
 

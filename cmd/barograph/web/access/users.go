@@ -13,7 +13,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"golang.org/x/crypto/bcrypt"
 
-	"github.com/barograph-db/barograph/cmd/barograph/access/oidc"
+	"github.com/barograph-db/barograph/cmd/barograph/web/access/oidc"
 	"github.com/barograph-db/barograph/storage/base/secretfile"
 	"github.com/barograph-db/barograph/storage/base/yamlfile"
 	"github.com/barograph-db/barograph/storage/scope"

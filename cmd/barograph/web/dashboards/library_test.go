@@ -69,14 +69,14 @@ const shop = `{"uid": "shop", "title": "Läden", "tags": ["a", 1], "panels": []}
 func TestShipped(t *testing.T) {
 	l := New(func() string { return "" })
 	l.ScrapeInterval = func() time.Duration { return time.Minute }
-	files, err := filepath.Glob("../../../docs/grafana/*.json")
+	files, err := filepath.Glob("../../../../docs/grafana/*.json")
 	require.NoError(t, err)
 	all := list(t, l)
 	require.Len(t, all.Dashboards, len(files))
 	require.Equal(t, []problem{}, all.Errors)
 	require.Equal(t, 60.0, all.ScrapeIntervalSeconds)
 	for _, s := range all.Dashboards {
-		want, err := os.ReadFile("../../../docs/grafana/" + s.File)
+		want, err := os.ReadFile("../../../../docs/grafana/" + s.File)
 		require.NoError(t, err)
 		_, got := get(t, l, s.UID)
 		require.JSONEq(t, string(want), got)

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/cmd/barograph/access/oidc/oidctest"
+	"github.com/barograph-db/barograph/cmd/barograph/web/access/oidc/oidctest"
 )
 
 func TestUnusableKeysAreSkipped(t *testing.T) {

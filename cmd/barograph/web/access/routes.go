@@ -6,7 +6,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/barograph-db/barograph/cmd/barograph/page"
+	"github.com/barograph-db/barograph/cmd/barograph/web/page"
 	"github.com/barograph-db/barograph/storage/scope"
 )
 

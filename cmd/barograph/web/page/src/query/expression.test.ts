@@ -37,7 +37,7 @@ test('a rule is taken apart into what it looks at and its threshold', () => {
 
 // Every alert of our examples has a condition that can be drawn.
 test('real rules', () => {
-  const files = import.meta.glob<string>('../../../../../docs/examples/*.alerts.yml', { query: '?raw', import: 'default', eager: true })
+  const files = import.meta.glob<string>('../../../../../../docs/examples/*.alerts.yml', { query: '?raw', import: 'default', eager: true })
   let rules = 0
   for (const text of Object.values(files)) {
     for (const [, block, line] of text.matchAll(/^ +expr: (?:\|\n((?: {10}.*\n)+)|(.*)\n)/gm)) {

@@ -92,7 +92,7 @@ func clockOfTest() time.Time {
 // build builds the node's module, which this one does not need, with a clock that can be set wrong and a disk with free
 // space. It uses the flags of other tests that build a node, so that they share compiled packages.
 func build(dir string) error {
-	root, err := filepath.Abs("../../../..")
+	root, err := filepath.Abs("../../../../..")
 	if err != nil {
 		return err
 	}

@@ -8,8 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/cmd/barograph/audit"
-	"github.com/barograph-db/barograph/cmd/barograph/page"
+	"github.com/barograph-db/barograph/cmd/barograph/web/audit"
+	"github.com/barograph-db/barograph/cmd/barograph/web/page"
 	"github.com/barograph-db/barograph/storage/storagetest/golden"
 )
 
@@ -90,7 +90,7 @@ func TestDocsOfRoutes(t *testing.T) {
 				describeBody(r.body))
 		}
 	}
-	const path = "../../../docs/access-routes.md"
+	const path = "../../../../docs/access-routes.md"
 	if golden.Rewrites() {
 		require.NoError(t, os.WriteFile(path, []byte(b.String()), 0o644))
 	}

@@ -22,7 +22,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/trust/trusttest"
-	"github.com/barograph-db/barograph/cmd/barograph/access/oidc/oidctest"
+	"github.com/barograph-db/barograph/cmd/barograph/web/access/oidc/oidctest"
 )
 
 const (
