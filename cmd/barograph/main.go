@@ -12,7 +12,7 @@ import (
 	"github.com/alecthomas/kingpin/v2"
 	"github.com/prometheus/common/version"
 
-	_ "github.com/barograph-db/barograph/cmd/barograph/hangup" // ignores SIGHUP until serve handles it
+	_ "github.com/barograph-db/barograph/cmd/barograph/process/hangup" // ignores SIGHUP until serve handles it
 	"github.com/barograph-db/barograph/cmd/barograph/promflags"
 	"github.com/barograph-db/barograph/cmd/internal/buildversion"
 	"github.com/barograph-db/barograph/storage/base/filemode"

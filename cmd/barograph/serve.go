@@ -16,8 +16,8 @@ import (
 	"github.com/prometheus/common/promslog/flag"
 
 	"github.com/barograph-db/barograph/cmd/barograph/config"
-	"github.com/barograph-db/barograph/cmd/barograph/container"
 	"github.com/barograph-db/barograph/cmd/barograph/node"
+	"github.com/barograph-db/barograph/cmd/barograph/process/container"
 	"github.com/barograph-db/barograph/storage/base/redact"
 )
 

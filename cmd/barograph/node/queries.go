@@ -11,7 +11,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
-	"github.com/barograph-db/barograph/cmd/barograph/gctuner"
+	"github.com/barograph-db/barograph/cmd/barograph/process/gctuner"
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/querier/api"
 	"github.com/barograph-db/barograph/storage"

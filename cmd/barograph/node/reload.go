@@ -9,9 +9,9 @@ import (
 
 	"github.com/prometheus/common/version"
 
-	"github.com/barograph-db/barograph/cmd/barograph/autoreload"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/problems"
+	"github.com/barograph-db/barograph/cmd/barograph/process/autoreload"
 	"github.com/barograph-db/barograph/cmd/barograph/web/access"
 	"github.com/barograph-db/barograph/cmd/barograph/web/audit"
 	"github.com/barograph-db/barograph/ruler/alertmanager"

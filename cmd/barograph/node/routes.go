@@ -8,7 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
-	"github.com/barograph-db/barograph/cmd/barograph/internal/contention"
+	"github.com/barograph-db/barograph/cmd/barograph/process/contention"
 	"github.com/barograph-db/barograph/cmd/barograph/web/access"
 	"github.com/barograph-db/barograph/cmd/barograph/web/page"
 	"github.com/barograph-db/barograph/cmd/barograph/web/server"

@@ -8,8 +8,8 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/completeness"
 	"github.com/barograph-db/barograph/cluster/protocol"
-	"github.com/barograph-db/barograph/cmd/barograph/internal/datadir"
 	"github.com/barograph-db/barograph/cmd/barograph/internal/losses"
+	"github.com/barograph-db/barograph/cmd/barograph/process/datadir"
 	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/storage"
 	"github.com/barograph-db/barograph/storage/coverage"

@@ -8,7 +8,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/cmd/barograph/internal/datadir"
+	"github.com/barograph-db/barograph/cmd/barograph/process/datadir"
 )
 
 const manifestMarker = "marker.manifest.000001.MANIFEST-000001"

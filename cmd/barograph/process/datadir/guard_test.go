@@ -11,7 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/cmd/barograph/internal/datadir"
+	"github.com/barograph-db/barograph/cmd/barograph/process/datadir"
 )
 
 // guarded is a pinned data directory, with the causes for which its guard has called exit.
