@@ -9,7 +9,7 @@ import (
 
 	"github.com/alecthomas/kingpin/v2"
 
-	"github.com/barograph-db/barograph/cmd/barograph/promflags"
+	"github.com/barograph-db/barograph/cmd/barograph/config/promflags"
 )
 
 // stdin is the standard input as the name of a file.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/cmd/barograph/promflags"
+	"github.com/barograph-db/barograph/cmd/barograph/config/promflags"
 )
 
 func TestComplaintsAboutFlags(t *testing.T) {

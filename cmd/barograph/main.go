@@ -12,8 +12,8 @@ import (
 	"github.com/alecthomas/kingpin/v2"
 	"github.com/prometheus/common/version"
 
+	"github.com/barograph-db/barograph/cmd/barograph/config/promflags"
 	_ "github.com/barograph-db/barograph/cmd/barograph/process/hangup" // ignores SIGHUP until serve handles it
-	"github.com/barograph-db/barograph/cmd/barograph/promflags"
 	"github.com/barograph-db/barograph/cmd/internal/buildversion"
 	"github.com/barograph-db/barograph/storage/base/filemode"
 	"github.com/barograph-db/barograph/storage/base/printable"
