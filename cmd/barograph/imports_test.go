@@ -106,7 +106,7 @@ var allowedDespite = []string{
 
 // testOnly are packages that only tests import, and that may import what tests may.
 var testOnly = []string{
-	"cmd/barograph/internal/coveragetest", "cmd/barograph/internal/lifetest",
+	"cmd/barograph/e2e/coveragetest", "cmd/barograph/e2e/lifetest",
 	"cluster/peers/peerstest", "cluster/simnet", "cluster/trust/trusttest", "cmd/barograph/web/access/oidc/oidctest", "cmd/barograph/e2e/flinktest",
 	"ingest/feed/backup/bucket/buckettest", "ingest/internal/ingesttest", "querier/queriertest", "querier/queriertest/nativecases",
 	"storage/storagetest", "storage/storagetest/crashfs", "storage/storagetest/reuse", "storage/storagetest/testenv", "storage/storagetest/variants",

@@ -4,5 +4,5 @@
 // instance, so that all take var-cluster and var-instance in the URL. Where series have no label cluster, the value
 // "All" selects them.
 //
-// The tests in cmd/barograph/alarmtest check each query for false alarms, and need an entry for a new one.
+// The tests in cmd/barograph/e2e/alarmtest check each query for false alarms, and need an entry for a new one.
 package main

@@ -1,4 +1,4 @@
-module github.com/barograph-db/barograph/cmd/barograph/scrapereference
+module github.com/barograph-db/barograph/cmd/barograph/e2e/scrapereference
 
 go 1.27.4
 
@@ -239,4 +239,4 @@ require (
 	sigs.k8s.io/yaml v1.6.0 // indirect
 )
 
-replace github.com/barograph-db/barograph => ../../..
+replace github.com/barograph-db/barograph => ../../../..

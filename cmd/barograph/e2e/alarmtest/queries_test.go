@@ -16,7 +16,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-const docs = "../../../docs/"
+const docs = "../../../../docs/"
 
 // query is a query of a panel, or a rule.
 type query struct {
