@@ -41,11 +41,12 @@ func (d *dump) dumpCatalog(path string) error {
 		lines = append(lines, catalogLine{kind, g.String(), g.Definition})
 	}
 	for _, g := range c.PushedGroups {
+		name := groups.Group(g.Key).String()
 		l, err := groups.DecodeList(g.List)
 		if err != nil {
-			return d.printDamage(g.Key.String(), err)
+			return d.printDamage(name, err)
 		}
-		lines = append(lines, catalogLine{"pushed group", g.Key.String(), fmt.Sprintf("%d series of %s", len(l.Stay), l.Common)})
+		lines = append(lines, catalogLine{"pushed group", name, fmt.Sprintf("%d series of %s", len(l.Stay), l.Common)})
 	}
 	for _, key := range slices.Sorted(maps.Keys(c.Alerting)) {
 		lines = append(lines, catalogLine{"alerting", key, string(c.Alerting[key])})

@@ -5,7 +5,8 @@
 //	                                                                 ├── bulk.store ──> other replicas: Backfill
 //	                                                                 └── bulk.loss  ──> outboxes, if a replica has failed
 //
-// A replica stores only the samples that it lacks, so any request may be repeated.
+// A replica stores only the samples that it lacks, so any request may be repeated. After the samples, a CatalogImporter adds the
+// rule groups, pushed groups and metadata of a backup or a snapshot (catalog.go).
 //
 // # Validation
 //

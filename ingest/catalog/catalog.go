@@ -5,7 +5,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/barograph-db/barograph/ingest/push/groups"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -53,7 +52,8 @@ func (g RuleGroup) String() string {
 
 // PushedGroup is a group of pushed series.
 type PushedGroup struct {
-	Key groups.Group
+	// Key is the groups.Group of package push: its labels in the encoding of series.Labels.
+	Key string
 	// List is the encoded groups.List of its series. It is read-only.
 	List []byte
 }

@@ -38,7 +38,7 @@ func example() *Catalog {
 	return &Catalog{
 		Time:         exampleTime.UnixMilli(),
 		RuleGroups:   []RuleGroup{{Namespace: "team", Name: "a", Definition: "name: a\n"}, {Namespace: "team", Name: "b", Definition: "name: b\n"}},
-		PushedGroups: []PushedGroup{{groups.Of(map[string]string{"job": "backup"}), list}, {groups.Of(map[string]string{"job": "report"}), list}},
+		PushedGroups: []PushedGroup{{string(groups.Of(map[string]string{"job": "backup"})), list}, {string(groups.Of(map[string]string{"job": "report"})), list}},
 		PushTarget:   groups.List{}.Append(nil),
 		Metadata:     []frame.Metadata{{Metric: "a", Type: "gauge", Help: "Help.", Unit: "bytes"}, {Metric: "b"}},
 		Deletions: []Deletion{

@@ -101,8 +101,8 @@ func (c *Cluster) committed(ctx context.Context) (uint64, error) {
 	return index, nil
 }
 
-// announce tells all live nodes that the samples of some snapshots were imported.
-func (c *Cluster) announce(ctx context.Context, snapshots []*Snapshot) {
+// Announce tells all live nodes that the samples of some snapshots were imported.
+func (c *Cluster) Announce(ctx context.Context, snapshots []*Snapshot) {
 	if len(snapshots) == 0 {
 		return
 	}

@@ -2,6 +2,8 @@ package catalog
 
 import (
 	"github.com/cespare/xxhash/v2"
+
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 // Digests summarize the rule groups, the pushed groups, the push target and Alerting. A hash of its name assigns each entry to
@@ -18,7 +20,9 @@ func (g RuleGroup) bucket() uint64 {
 	return xxhash.Sum64(g.appendKey(nil)) % uint64(len(Digests{}))
 }
 
-func (g PushedGroup) bucket() uint64 { return g.Key.Hash() % uint64(len(Digests{})) }
+func (g PushedGroup) bucket() uint64 {
+	return uint64(series.Labels(g.Key).Fingerprint()) % uint64(len(Digests{}))
+}
 
 func (r alertingRecord) bucket() uint64 { return xxhash.Sum64String(r.key) % uint64(len(Digests{})) }
 

@@ -1,7 +1,7 @@
 // Package catalog defines the state of a cluster beside its samples: the rule groups of the rule API, pushed groups, the
 // state of the built-in Alertmanager, metadata and recent deletions. Backups, snapshots and standbys all carry this one definition.
 //
-//	                  ┌─► backup, snapshot ── Send ──► Importer: adds what the target lacks
+//	                  ┌─► backup, snapshot ── Send ──► Importer (ingest/bulk): adds what the target lacks
 //	node ── Catalog ──┤
 //	                  └─► standby (ingest/standby): mirrors the groups, and compares Digests to find those that changed
 //
@@ -10,5 +10,5 @@
 //
 // A Snapshot describes a snapshot directory: its cluster, its node and the shards that it holds. A SnapshotCoverage says what it lacks.
 //
-// docs/formats/catalog.md defines the encodings. An Importer and an Origin are safe for concurrent use.
+// docs/formats/catalog.md defines the encodings. An Origin is safe for concurrent use.
 package catalog

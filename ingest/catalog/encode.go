@@ -10,7 +10,6 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
-	"github.com/barograph-db/barograph/ingest/push/groups"
 	"github.com/barograph-db/barograph/storage/base/durable"
 	"github.com/barograph-db/barograph/storage/base/fields"
 	"github.com/barograph-db/barograph/storage/frame"
@@ -187,6 +186,12 @@ func (d Deletion) append(b []byte) []byte {
 // refer to b.
 func Decode(b []byte) (*Catalog, error) { return decode(b, maxItems) }
 
+// MaxRequestItems is the maximum number of entries in a request of Send.
+const MaxRequestItems = 10_000
+
+// DecodeRequest is Decode for the body of such a request.
+func DecodeRequest(b []byte) (*Catalog, error) { return decode(b, MaxRequestItems) }
+
 func decode(b []byte, limit int) (*Catalog, error) {
 	switch {
 	case len(b) > MaxBytes:
@@ -248,7 +253,7 @@ func (d *decoder) record(kind byte, r *fields.Reader) {
 		g := RuleGroup{Owner: text(), Namespace: text(), Name: text(), Definition: text(), Global: true, PartialResponse: r.UpTo(1) == 1}
 		d.RuleGroups = append(d.RuleGroups, g)
 	case kindPushedGroup:
-		d.PushedGroups = append(d.PushedGroups, PushedGroup{Key: groups.Group(r.Text()), List: bytes.Clone(r.Text())})
+		d.PushedGroups = append(d.PushedGroups, PushedGroup{Key: string(r.Text()), List: bytes.Clone(r.Text())})
 	case kindPushTarget:
 		d.PushTarget = bytes.Clone(r.Text())
 	case kindAlerting:

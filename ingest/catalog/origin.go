@@ -59,8 +59,13 @@ func (o *Origin) Missing() string {
 	return missing[0].String()
 }
 
+// Importer adds the entries of a catalog that the cluster lacks.
+type Importer interface {
+	Add(context.Context, *Catalog) (Added, error)
+}
+
 // Restore reports what the snapshot lacks, and imports its catalog. It retries until that succeeds or ctx ends.
-func (o *Origin) Restore(ctx context.Context, im *Importer) {
+func (o *Origin) Restore(ctx context.Context, im Importer) {
 	s := o.snapshot.Load()
 	if missing := o.Missing(); missing != "" {
 		o.logger.Error("This node was started on a snapshot that lacks shards; import the snapshots of the other nodes with barograph import", "missing", missing)
@@ -102,11 +107,11 @@ func (o *Origin) logCoverage() {
 }
 
 // add imports a catalog, and returns false if ctx has ended before.
-func (o *Origin) add(ctx context.Context, im *Importer, c *Catalog) bool {
+func (o *Origin) add(ctx context.Context, im Importer, c *Catalog) bool {
 	var all Added
 	for batch := range c.batches() {
 		for failures := 1; ; failures++ {
-			added, err := im.add(ctx, batch)
+			added, err := im.Add(ctx, batch)
 			if err == nil {
 				all.Merge(added)
 				break

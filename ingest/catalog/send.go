@@ -103,7 +103,7 @@ func Send(ctx context.Context, c *http.Client, base *url.URL, cat *Catalog) (Add
 		}
 
 		if len(batch.Alerting) > 0 && added.Alerting == (Counts{}) {
-			added.rejectAlerting(len(batch.Alerting), errors.New("the server has no built-in Alertmanager; upgrade it"))
+			added.RejectAlerting(len(batch.Alerting), errors.New("the server has no built-in Alertmanager; upgrade it"))
 		}
 		all.Merge(added)
 	}
@@ -114,7 +114,7 @@ func Send(ctx context.Context, c *http.Client, base *url.URL, cat *Catalog) (Add
 // a rule group may need pushed series. Its alerts must find their silences.
 func (c *Catalog) batches() iter.Seq[*Catalog] {
 	return func(yield func(*Catalog) bool) {
-		for some := range split(c.Metadata, maxRequestItems, metadataSize) {
+		for some := range split(c.Metadata, MaxRequestItems, metadataSize) {
 			if !yield(&Catalog{Metadata: some}) {
 				return
 			}
@@ -124,7 +124,7 @@ func (c *Catalog) batches() iter.Seq[*Catalog] {
 				return
 			}
 		}
-		for some := range split(c.alerting(), maxRequestItems, alertingRecord.size) {
+		for some := range split(c.alerting(), MaxRequestItems, alertingRecord.size) {
 			batch := &Catalog{}
 			for _, r := range some {
 				batch.addAlerting(r)

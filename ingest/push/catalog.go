@@ -42,7 +42,7 @@ func Export(lists groups.Lists, c *catalog.Catalog) {
 		if key == targetKey {
 			c.PushTarget = list
 		} else {
-			c.PushedGroups = append(c.PushedGroups, catalog.PushedGroup{Key: key, List: list})
+			c.PushedGroups = append(c.PushedGroups, catalog.PushedGroup{Key: string(key), List: list})
 		}
 	}
 }
@@ -52,7 +52,7 @@ func Export(lists groups.Lists, c *catalog.Catalog) {
 func Mirror(ctx context.Context, lists groups.Lists, c *catalog.Catalog, prune bool) error {
 	wanted := make(map[groups.Group][]byte, len(c.PushedGroups)+1)
 	for _, g := range c.PushedGroups {
-		wanted[g.Key] = g.List
+		wanted[groups.Group(g.Key)] = g.List
 	}
 	if len(c.PushTarget) > 0 {
 		wanted[targetKey] = c.PushTarget
@@ -83,7 +83,8 @@ func Mirror(ctx context.Context, lists groups.Lists, c *catalog.Catalog, prune b
 
 // imported is a group of a catalog that is being imported.
 type imported struct {
-	catalog.PushedGroup
+	Key  groups.Group
+	List []byte
 	*catalog.Outcome
 }
 
@@ -106,7 +107,7 @@ func (g *Gateway) Import(ctx context.Context, c *catalog.Catalog) ([]catalog.Out
 	outcomes := make([]catalog.Outcome, len(c.PushedGroups))
 	all := make([]imported, len(outcomes))
 	for i, one := range c.PushedGroups {
-		all[i] = imported{one, &outcomes[i]}
+		all[i] = imported{groups.Group(one.Key), one.List, &outcomes[i]}
 	}
 	ctx, release := g.accounted(ctx)
 	defer release()
@@ -152,7 +153,7 @@ func (g *Gateway) admitImported(all []imported, sc *scope.Scope) {
 			continue
 		}
 		grown := size + len(one.Key) + len(one.List) + len(groups.EncodeScope(sc)) + 16
-		switch err := g.checkImported(one.PushedGroup); {
+		switch err := g.checkImported(one); {
 		case seen[one.Key] || g.opts.Lists.Get(one.Key) != nil:
 			one.Skipped = true
 		case err != nil:
@@ -174,7 +175,7 @@ func (g *Gateway) admitImported(all []imported, sc *scope.Scope) {
 }
 
 // checkImported rejects a group that no push could have made.
-func (g *Gateway) checkImported(one catalog.PushedGroup) error {
+func (g *Gateway) checkImported(one imported) error {
 	s, limits := g.settings.Load(), g.opts.Intake.Limits().LabelLimits()
 	if err := check.Key(one.Key, limits); err != nil {
 		return err

@@ -227,7 +227,7 @@ func TestImportWithinAScope(t *testing.T) {
 		forged := c.PushedGroups[0]
 		forged.Key, forged.List = groups.Of(map[string]string{"job": "forged", "team": "b"}), nil
 		for _, g := range c.PushedGroups {
-			if g.Key.Job() == "a" {
+			if groups.Group(g.Key).Job() == "a" {
 				forged.List = g.List
 			}
 		}
@@ -236,7 +236,7 @@ func TestImportWithinAScope(t *testing.T) {
 		outcomes, err := w.Import(scope.WithUser(w.t.Context(), team("b")), c)
 		require.NoError(t, err)
 		for i, o := range outcomes {
-			require.Equal(t, c.PushedGroups[i].Key.Job() == "b", o.Rejected == nil, o.Rejected)
+			require.Equal(t, groups.Group(c.PushedGroups[i].Key).Job() == "b", o.Rejected == nil, o.Rejected)
 		}
 		require.Equal(t, map[string]float64{`{__name__="m", job="b", team="b"}`: 2}, w.values())
 

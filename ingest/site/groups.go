@@ -10,7 +10,6 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/barograph-db/barograph/ingest/catalog"
-	"github.com/barograph-db/barograph/ingest/push/groups"
 	"github.com/barograph-db/barograph/ingest/standby"
 )
 
@@ -95,7 +94,7 @@ func (s *Site) keepsGroups(m standby.Cursor) bool {
 func additions(theirs, own *catalog.Catalog, base map[uint64]uint64) *catalog.Catalog {
 	rules := hashRuleGroups(own.RuleGroups)
 	maps.Copy(rules, base)
-	pushed := map[groups.Group]bool{}
+	pushed := map[string]bool{}
 	for _, g := range own.PushedGroups {
 		pushed[g.Key] = true
 	}

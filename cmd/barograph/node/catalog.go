@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/barograph-db/barograph/cmd/barograph/web/access"
+	"github.com/barograph-db/barograph/ingest/bulk"
 	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/ingest/push"
 	"github.com/barograph-db/barograph/ingest/push/groups"
@@ -119,7 +120,7 @@ func ruleSource(g catalog.RuleGroup) ledger.Source {
 
 // serveCatalogImports adds the route that imports catalogs, and restores that of the snapshot on which the node was started.
 func (s *stack) serveCatalogImports(c *scope, gateway *push.Gateway) error {
-	importer := catalog.NewImporter(catalog.ImporterOptions{
+	importer := bulk.NewCatalogImporter(bulk.CatalogOptions{
 		Cluster: s.catalogs, Intake: s.intake, Appender: s.appender, Metadata: s.engine.Metadata,
 		AddRuleGroup: s.addRuleGroup, AddPushedGroups: gateway.Import, Logger: s.logger,
 		AddAlerting: func(ctx context.Context, records map[string][]byte) (catalog.AlertingOutcome, error) {

@@ -46,7 +46,7 @@ func TestImportCatalog(t *testing.T) {
 	pushed := func(job string) catalog.PushedGroup {
 		fp := series.FromStrings("__name__", "size", "job", job).Fingerprint()
 		list := groups.List{Common: series.FromStrings("job", job), Stay: []series.Fingerprint{fp}}
-		return catalog.PushedGroup{Key: groups.Of(map[string]string{"job": job}), List: list.Append(nil)}
+		return catalog.PushedGroup{Key: string(groups.Of(map[string]string{"job": job})), List: list.Append(nil)}
 	}
 	c := &catalog.Catalog{
 		Time: then.Add(time.Minute).UnixMilli(),

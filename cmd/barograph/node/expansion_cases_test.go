@@ -174,7 +174,7 @@ func catalogWithScopes(n int, regex string) hostileRequest {
 		key := groups.Of(map[string]string{"job": fmt.Sprint("scoped", i)})
 		encoded := fields.AppendText(fields.AppendText([]byte{0, byte(labels.MatchRegexp)}, "a"), fmt.Sprint(i, regex))
 		list := groups.List{Scope: encoded, Common: series.Labels(key), Stay: []series.Fingerprint{0}}
-		c.PushedGroups = append(c.PushedGroups, catalog.PushedGroup{Key: key, List: list.Append(nil)})
+		c.PushedGroups = append(c.PushedGroups, catalog.PushedGroup{Key: string(key), List: list.Append(nil)})
 	}
 	return plainBody(string(c.Encode()))
 }

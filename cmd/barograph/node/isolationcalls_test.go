@@ -288,8 +288,8 @@ func (m *isolation) intrusions() []routeCall {
 		Alerting:   map[string][]byte{"forged": []byte(`{"silence":{"id":"forged","matchers":[{"name":"team","value":"rival"}],"endsAt":9000000000000}}`)},
 		RuleGroups: []catalog.RuleGroup{{Owner: "rival", Namespace: "forged", Name: "g", Definition: "{name: g, interval: 1h, rules: []}"}},
 		PushedGroups: []catalog.PushedGroup{
-			{Key: groups.Of(map[string]string{"job": "batch", "team": "rival"}), List: list},
-			{Key: groups.Of(map[string]string{"job": "forged", "team": "blue"}), List: list},
+			{Key: string(groups.Of(map[string]string{"job": "batch", "team": "rival"})), List: list},
+			{Key: string(groups.Of(map[string]string{"job": "forged", "team": "blue"})), List: list},
 		},
 	}
 	const rules = `

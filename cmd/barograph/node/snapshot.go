@@ -10,6 +10,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cmd/barograph/internal/losses"
 	"github.com/barograph-db/barograph/cmd/barograph/process/datadir"
+	"github.com/barograph-db/barograph/ingest/bulk"
 	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/storage"
 	"github.com/barograph-db/barograph/storage/coverage"
@@ -135,7 +136,7 @@ func (s *stack) missingSnapshotFile() string {
 }
 
 // restoreSnapshot finishes the start on a snapshot directory, if that is what the data directory is.
-func (s *stack) restoreSnapshot(c *scope, importer *catalog.Importer) error {
+func (s *stack) restoreSnapshot(c *scope, importer *bulk.CatalogImporter) error {
 	origin := s.catalogs.Origin()
 	// A promoted standby has everything from its primary, and a member of the snapshot's own cluster from the other nodes.
 	if s.role.Promoted != 0 || s.member != nil && origin.ClusterID() == s.clusterID() {

@@ -55,10 +55,10 @@ func (m *Merger) newClassifier(f Fork, shards *series.ShardSet) *classifier {
 		slices.Sort(intervals) // Both sites must try the grids in the same order.
 	}
 	for key, list := range m.opts.Lists.All() {
-		c.addGroup(knownGroup{catalog.PushedGroup{Key: key, List: list}, true, m.expires(key)}, intervals, shards)
+		c.addGroup(knownGroup{catalog.PushedGroup{Key: string(key), List: list}, true, m.expires(key)}, intervals, shards)
 	}
 	for _, g := range f.Groups {
-		c.addGroup(knownGroup{g, false, m.expires(g.Key)}, intervals, shards)
+		c.addGroup(knownGroup{g, false, m.expires(groups.Group(g.Key))}, intervals, shards)
 	}
 	return c
 }
@@ -113,7 +113,7 @@ func (c *classifier) addGroup(g knownGroup, intervals []int64, shards *series.Sh
 		member := c.pushed[fp]
 		member.ownGroup, member.expires = member.ownGroup || g.own, member.expires || g.expires
 		for _, interval := range intervals {
-			if grid := (Grid{Interval: interval, Phase: groups.Phase(g.Key.Hash(), interval)}); !slices.Contains(member.repeats, grid) {
+			if grid := (Grid{Interval: interval, Phase: groups.Phase(groups.Group(g.Key).Hash(), interval)}); !slices.Contains(member.repeats, grid) {
 				member.repeats = append(member.repeats, grid)
 			}
 		}

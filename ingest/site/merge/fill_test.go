@@ -127,7 +127,7 @@ func TestFillOfARunningSite(t *testing.T) {
 					require.NoError(t, own.opts.Lists.Put(t.Context(), group, nil))
 				}
 				gap := holeAfter(15)
-				gap.Running, gap.Groups = true, []catalog.PushedGroup{{Key: group, List: listOf(pushed.Fingerprint())}}
+				gap.Running, gap.Groups = true, []catalog.PushedGroup{{Key: string(group), List: listOf(pushed.Fingerprint())}}
 
 				for range 2 {
 					own.fill(other, gap)

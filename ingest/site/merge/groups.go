@@ -42,13 +42,14 @@ func (m *Merger) adoptGroup(ctx context.Context, g catalog.PushedGroup) error {
 	if list == nil {
 		return nil
 	}
-	err := m.opts.Lists.Put(ctx, g.Key, list)
+	key := groups.Group(g.Key)
+	err := m.opts.Lists.Put(ctx, key, list)
 	if errors.Is(err, groups.ErrFull) {
-		m.opts.Logger.Warn("There is no room for a pushed group of the other site; it is not repeated until it is pushed again", "group", g.Key)
+		m.opts.Logger.Warn("There is no room for a pushed group of the other site; it is not repeated until it is pushed again", "group", key)
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("adopt the pushed group %s: %w", g.Key, err)
+		return fmt.Errorf("adopt the pushed group %s: %w", key, err)
 	}
 	return nil
 }
@@ -59,7 +60,7 @@ func (m *Merger) extendedList(g catalog.PushedGroup) []byte {
 	if err != nil {
 		return nil // The other site could not repeat it either.
 	}
-	own, err := groups.DecodeList(m.opts.Lists.Get(g.Key))
+	own, err := groups.DecodeList(m.opts.Lists.Get(groups.Group(g.Key)))
 	if err != nil {
 		return g.List
 	}

@@ -274,7 +274,7 @@ func TestAdoptGroups(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := newSite(t, true, pushed, nil)
 		added := groups.Of(map[string]string{"job": "added"})
-		theirs := []catalog.PushedGroup{{Key: group, List: listOf(1)}, {Key: added, List: listOf(2)}}
+		theirs := []catalog.PushedGroup{{Key: string(group), List: listOf(1)}, {Key: string(added), List: listOf(2)}}
 		require.NoError(t, s.AdoptGroups(t.Context(), theirs))
 		require.Equal(t, listOf(1, pushed.Fingerprint()), s.opts.Lists.Get(group))
 		require.Equal(t, listOf(2), s.opts.Lists.Get(added))

@@ -68,7 +68,7 @@ func (m *Merger) EndSuperseded(ctx context.Context, h Hole) error {
 func (m *Merger) divergedGroups(theirs []catalog.PushedGroup) (diverged [][]series.Fingerprint) {
 	other := make(map[groups.Group][]byte, len(theirs))
 	for _, g := range theirs {
-		other[g.Key] = g.List
+		other[groups.Group(g.Key)] = g.List
 	}
 	for key, list := range m.opts.Lists.All() {
 		if !slices.Equal(list, other[key]) {

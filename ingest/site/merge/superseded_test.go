@@ -47,7 +47,7 @@ func TestEndSuperseded(t *testing.T) {
 				gap := holeAfter(15)
 				gap.Running = true
 				if !slices.Equal(c.sibling, pushTime) {
-					gap.Groups = []catalog.PushedGroup{{Key: group, List: listOf(c.sibling.Fingerprint())}}
+					gap.Groups = []catalog.PushedGroup{{Key: string(group), List: listOf(c.sibling.Fingerprint())}}
 				}
 				for range 2 {
 					require.NoError(t, own.EndSuperseded(t.Context(), gap))

@@ -1,4 +1,4 @@
-package catalog
+package bulk
 
 import (
 	"context"
@@ -12,73 +12,58 @@ import (
 	"github.com/prometheus/common/model"
 
 	"github.com/barograph-db/barograph/ingest"
+	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/ingest/intake"
+	"github.com/barograph-db/barograph/ingest/push/groups"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/scope"
 )
 
 const (
-	// maxRequestItems is the maximum number of entries in a request.
-	maxRequestItems = 10_000
 	// A decoded request takes at most itemBytes for each entry, and decodedPerByte for each of its bytes. The shard numbers
 	// of snapshots grow the most.
 	itemBytes      = 256
 	decodedPerByte = 8
-	// maxReason and maxName limit the texts of a Rejection, in characters.
-	maxReason, maxName = 500, 300
 )
 
-// Outcome is the result for one entry of a catalog. The zero value means that it was added.
-type Outcome struct {
-	Skipped bool
-	// Rejected is the reason why the target does not accept the entry.
-	Rejected error
-}
-
-// AlertingOutcome counts the records of Catalog.Alerting that were not added, and has the reason for the first rejection.
-type AlertingOutcome struct {
-	Skipped, Rejected int
-	Reason            string
-}
-
-// ImporterOptions are the options of an Importer. All are required. An error of a function fails the whole import, which the
+// CatalogOptions are the options of a CatalogImporter. All are required. An error of a function fails the whole import, which the
 // client then repeats.
-type ImporterOptions struct {
-	Cluster *Cluster
+type CatalogOptions struct {
+	Cluster *catalog.Cluster
 	Intake  *intake.Intake
 	// Appender stores metadata, and Metadata returns all that the cluster has.
 	Appender ingest.Appender
 	Metadata func(context.Context) ([]frame.Metadata, error)
 	// AddRuleGroup adds a group unless its name is taken. at is Catalog.Time.
-	AddRuleGroup func(ctx context.Context, g RuleGroup, at int64) (Outcome, error)
+	AddRuleGroup func(ctx context.Context, g catalog.RuleGroup, at int64) (catalog.Outcome, error)
 	// MayChangeRules reports whether the user of a context has the role rules. It is true if there is no user.
 	MayChangeRules func(context.Context) bool
 	// AddPushedGroups returns an outcome for each pushed group of the catalog.
-	AddPushedGroups func(context.Context, *Catalog) ([]Outcome, error)
+	AddPushedGroups func(context.Context, *catalog.Catalog) ([]catalog.Outcome, error)
 	// AddAlerting adds the records of Catalog.Alerting that the cluster lacks.
-	AddAlerting func(context.Context, map[string][]byte) (AlertingOutcome, error)
+	AddAlerting func(context.Context, map[string][]byte) (catalog.AlertingOutcome, error)
 	Logger      *slog.Logger
 }
 
-// Importer adds the entries of catalogs that a cluster lacks. It never changes or deletes anything.
+// CatalogImporter adds the entries of catalogs that a cluster lacks. It never changes or deletes anything.
 //
 // The rule groups of a user with a scope become its own, and its metadata, alerting records and snapshots are ignored, since
 // they concern all users. Only an admin without a scope may import alerting records, and the groups of other owners.
-type Importer struct {
-	opts ImporterOptions
+type CatalogImporter struct {
+	opts CatalogOptions
 	turn chan struct{} // held during an import, so that the limits on groups hold
 }
 
-// NewImporter returns an Importer.
-func NewImporter(opts ImporterOptions) *Importer {
-	return &Importer{opts: opts, turn: make(chan struct{}, 1)}
+// NewCatalogImporter returns a CatalogImporter.
+func NewCatalogImporter(opts CatalogOptions) *CatalogImporter {
+	return &CatalogImporter{opts: opts, turn: make(chan struct{}, 1)}
 }
 
 // ServeHTTP imports the catalog in the body of a request.
-func (im *Importer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (im *CatalogImporter) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	q := im.opts.Intake.Begin("catalog", w, r)
 	defer q.End()
-	c, err := readRequest(q)
+	c, err := readCatalog(q)
 	if err != nil {
 		q.Fail(err)
 		return
@@ -86,16 +71,16 @@ func (im *Importer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if scope.Of(r.Context()) != nil {
 		c.Snapshots = nil
 	}
-	added, err := im.add(r.Context(), c)
+	added, err := im.Add(r.Context(), c)
 	if err != nil {
 		q.Fail(err)
 		return
 	}
-	im.opts.Cluster.announce(r.Context(), c.Snapshots)
+	im.opts.Cluster.Announce(r.Context(), c.Snapshots)
 	q.JSON(http.StatusOK, added)
 }
 
-func readRequest(q *intake.Request) (*Catalog, error) {
+func readCatalog(q *intake.Request) (*catalog.Catalog, error) {
 	encoding, err := q.Encoding(intake.Identity, intake.Gzip, intake.Zstd)
 	if err != nil {
 		return nil, err
@@ -104,10 +89,10 @@ func readRequest(q *intake.Request) (*Catalog, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := q.Take(int64(decodedPerByte*len(body) + itemBytes*min(len(body)/2, maxRequestItems))); err != nil {
+	if err := q.Take(int64(decodedPerByte*len(body) + itemBytes*min(len(body)/2, catalog.MaxRequestItems))); err != nil {
 		return nil, err
 	}
-	c, err := decode(body, maxRequestItems)
+	c, err := catalog.DecodeRequest(body)
 	if err != nil {
 		return nil, &ingest.Error{Reason: ingest.BadMessage, Err: err}
 	}
@@ -115,7 +100,8 @@ func readRequest(q *intake.Request) (*Catalog, error) {
 	return c, nil
 }
 
-func (im *Importer) add(ctx context.Context, c *Catalog) (added Added, err error) {
+// Add implements catalog.Importer.
+func (im *CatalogImporter) Add(ctx context.Context, c *catalog.Catalog) (added catalog.Added, err error) {
 	select {
 	case im.turn <- struct{}{}:
 		defer func() { <-im.turn }()
@@ -135,7 +121,7 @@ func (im *Importer) add(ctx context.Context, c *Catalog) (added Added, err error
 		return added, fmt.Errorf("add pushed groups: %w", err)
 	}
 	for i, o := range outcomes {
-		added.count(&added.PushedGroups, "pushed group", c.PushedGroups[i].Key.String, o)
+		added.Count(&added.PushedGroups, "pushed group", groups.Group(c.PushedGroups[i].Key).String, o)
 	}
 	if err := im.addAlerting(ctx, c.Alerting, &added); err != nil {
 		return added, fmt.Errorf("add silences and alerts: %w", err)
@@ -144,9 +130,9 @@ func (im *Importer) add(ctx context.Context, c *Catalog) (added Added, err error
 		name := func() string { return strconv.Quote(g.String()) }
 		o, err := im.addRuleGroup(ctx, g, c.Time)
 		if err != nil {
-			return added, fmt.Errorf("add rule group %.*s: %w", maxName, name(), err)
+			return added, fmt.Errorf("add rule group %.*s: %w", catalog.MaxName, name(), err)
 		}
-		added.count(&added.RuleGroups, "rule group", name, o)
+		added.Count(&added.RuleGroups, "rule group", name, o)
 	}
 	if added.RuleGroups.Added+added.PushedGroups.Added > 0 {
 		im.opts.Logger.Info("Imported rule groups and pushed groups", "rule_groups", added.RuleGroups.Added, "pushed_groups", added.PushedGroups.Added)
@@ -159,52 +145,32 @@ var (
 	errAdminRole = errors.New("importing the rule groups of another owner requires the role admin")
 )
 
-func (im *Importer) addRuleGroup(ctx context.Context, g RuleGroup, at int64) (Outcome, error) {
+func (im *CatalogImporter) addRuleGroup(ctx context.Context, g catalog.RuleGroup, at int64) (catalog.Outcome, error) {
 	switch user := scope.UserOf(ctx); {
 	case !im.opts.MayChangeRules(ctx):
-		return Outcome{Rejected: errRulesRole}, nil
+		return catalog.Outcome{Rejected: errRulesRole}, nil
 	case user.Owner() != "":
 		g.Owner = user.Owner()
 	case g.Owner != "" && user != nil && !user.Admin:
-		return Outcome{Rejected: errAdminRole}, nil
+		return catalog.Outcome{Rejected: errAdminRole}, nil
 	}
 	return im.opts.AddRuleGroup(ctx, g, at)
 }
 
-func (im *Importer) addAlerting(ctx context.Context, records map[string][]byte, added *Added) error {
+func (im *CatalogImporter) addAlerting(ctx context.Context, records map[string][]byte, added *catalog.Added) error {
 	switch user := scope.UserOf(ctx); {
 	case len(records) == 0 || user.Owner() != "":
 		added.Alerting.Skipped = len(records)
 		return nil
 	case user != nil && !user.Admin:
-		added.rejectAlerting(len(records), errors.New("importing it requires the role admin"))
+		added.RejectAlerting(len(records), errors.New("importing it requires the role admin"))
 		return nil
 	}
 	o, err := im.opts.AddAlerting(ctx, records)
-	if added.Alerting = (Counts{Added: len(records) - o.Skipped - o.Rejected, Skipped: o.Skipped}); o.Rejected > 0 {
-		added.rejectAlerting(o.Rejected, errors.New(o.Reason))
+	if added.Alerting = (catalog.Counts{Added: len(records) - o.Skipped - o.Rejected, Skipped: o.Skipped}); o.Rejected > 0 {
+		added.RejectAlerting(o.Rejected, errors.New(o.Reason))
 	}
 	return err
-}
-
-func (a *Added) rejectAlerting(records int, why error) {
-	a.count(&a.Alerting, "state", func() string { return "of the built-in Alertmanager" }, Outcome{Rejected: why})
-	a.Alerting.Rejected += records - 1
-}
-
-func (a *Added) count(c *Counts, kind string, name func() string, o Outcome) {
-	switch {
-	case o.Rejected != nil:
-		if c.Rejected++; len(a.Rejections) < maxRejections {
-			a.Rejections = append(a.Rejections, Rejection{
-				Kind: kind, Name: fmt.Sprintf("%.*s", maxName, name()), Reason: fmt.Sprintf("%.*s", maxReason, o.Rejected),
-			})
-		}
-	case o.Skipped:
-		c.Skipped++
-	default:
-		c.Added++
-	}
 }
 
 var (
@@ -216,7 +182,7 @@ var (
 )
 
 // addMetadata stores the metadata of the metrics that have none.
-func (im *Importer) addMetadata(ctx context.Context, all []frame.Metadata, added *Added) error {
+func (im *CatalogImporter) addMetadata(ctx context.Context, all []frame.Metadata, added *catalog.Added) error {
 	if len(all) == 0 || scope.Of(ctx) != nil {
 		added.Metadata.Skipped += len(all)
 		return nil
@@ -234,14 +200,14 @@ func (im *Importer) addMetadata(ctx context.Context, all []frame.Metadata, added
 		name := func() string { return strconv.Quote(m.Metric) }
 		switch {
 		case m.Metric == "" || !slices.Contains(metricTypes, model.MetricType(m.Type)):
-			added.count(&added.Metadata, "metadata", name, Outcome{Rejected: errMetadata})
+			added.Count(&added.Metadata, "metadata", name, catalog.Outcome{Rejected: errMetadata})
 		case known[m.Metric]:
 			added.Metadata.Skipped++
 		default:
 			known[m.Metric], fresh = true, append(fresh, m)
 		}
 	}
-	size := maxRequestItems
+	size := catalog.MaxRequestItems
 	if limit := im.opts.Intake.Limits().Options().MetadataPerRequest; limit > 0 {
 		size = min(size, limit)
 	}
@@ -253,7 +219,7 @@ func (im *Importer) addMetadata(ctx context.Context, all []frame.Metadata, added
 		added.Metadata.Added += res.Written.Metadata
 		if rejected := len(some) - res.Written.Metadata; rejected > 0 {
 			name := func() string { return fmt.Sprintf("of %d metrics", rejected) }
-			added.count(&added.Metadata, "metadata", name, Outcome{Rejected: errors.New(res.Rejections.String())})
+			added.Count(&added.Metadata, "metadata", name, catalog.Outcome{Rejected: errors.New(res.Rejections.String())})
 			added.Metadata.Rejected += rejected - 1
 		}
 	}
