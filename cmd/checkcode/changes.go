@@ -27,7 +27,7 @@ var hunkHeader = regexp.MustCompile(`^@@ -\S+ \+(\d+)(?:,(\d+))? @@`)
 func changesSince(root, commit string) (map[string]newLines, error) {
 	// The options override whatever the user has configured for diffs.
 	diff, err := output(root, nil, "git", "-c", "core.quotePath=false", "diff", "--no-color", "--no-ext-diff", "--no-prefix",
-		"--relative", "--unified=0", "--inter-hunk-context=0", "--find-renames", "--ignore-all-space", commit, "--", "*.go")
+		"--relative", "--unified=0", "--inter-hunk-context=0", "--find-renames", "-l0", "--ignore-all-space", commit, "--", "*.go")
 	if err != nil {
 		return nil, fmt.Errorf("find the new code (a shallow clone needs `git fetch --unshallow`): %w", err)
 	}
