@@ -9,12 +9,12 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/ingest/catalog"
+	"github.com/barograph-db/barograph/cluster/catalog"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
 func TestDumpOfACatalog(t *testing.T) {
-	code, out, errs := do("dump", "../../ingest/catalog/testdata/v1/catalog")
+	code, out, errs := do("dump", "../../cluster/catalog/testdata/v1/catalog")
 	require.Zero(t, code, errs)
 	require.Contains(t, out, `rule group "team/a": "name: a\n"`)
 	require.Contains(t, out, `pushed group "{job=\"backup\"}": "2 series of {job=\"backup\"}"`)

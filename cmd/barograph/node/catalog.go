@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/barograph-db/barograph/cluster/catalog"
 	"github.com/barograph-db/barograph/cmd/barograph/web/access"
 	"github.com/barograph-db/barograph/ingest/bulk"
-	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/ingest/push"
 	"github.com/barograph-db/barograph/ingest/push/groups"
 	"github.com/barograph-db/barograph/ruler"

@@ -21,8 +21,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"github.com/barograph-db/barograph/cluster/catalog"
 	"github.com/barograph-db/barograph/ingest/bulk"
-	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/ingest/push/groups"
 	"github.com/barograph-db/barograph/storage/base/fields"
 	"github.com/barograph-db/barograph/storage/bundle"

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"math"
 
+	"github.com/barograph-db/barograph/cluster/catalog"
 	"github.com/barograph-db/barograph/cluster/detach"
 	"github.com/barograph-db/barograph/cluster/replica/rescue"
 	"github.com/barograph-db/barograph/cmd/barograph/internal/losses"
-	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/storage/series"
 )
 

@@ -1,7 +1,7 @@
 package merge
 
 import (
-	"github.com/barograph-db/barograph/ingest/catalog"
+	"github.com/barograph-db/barograph/cluster/catalog"
 	"github.com/barograph-db/barograph/storage/series"
 )
 

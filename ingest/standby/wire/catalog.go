@@ -6,7 +6,7 @@ import (
 	"io"
 	"slices"
 
-	"github.com/barograph-db/barograph/ingest/catalog"
+	"github.com/barograph-db/barograph/cluster/catalog"
 	"github.com/barograph-db/barograph/storage/base/fields"
 )
 

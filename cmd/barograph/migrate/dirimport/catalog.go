@@ -8,7 +8,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/barograph-db/barograph/ingest/catalog"
+	"github.com/barograph-db/barograph/cluster/catalog"
 )
 
 // readSnapshot reads the description, the coverage and the catalog of a store that is a snapshot.

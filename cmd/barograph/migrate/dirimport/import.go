@@ -9,10 +9,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/barograph-db/barograph/cluster/catalog"
 	"github.com/barograph-db/barograph/cmd/barograph/migrate/promdata"
 	"github.com/barograph-db/barograph/cmd/barograph/migrate/urlsource"
 	"github.com/barograph-db/barograph/ingest/bulk"
-	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/storage/base/backoff"
 	"github.com/barograph-db/barograph/storage/base/httpretry"
 	"github.com/barograph-db/barograph/storage/chunk"
