@@ -18,11 +18,11 @@ import (
 	"github.com/alecthomas/kingpin/v2"
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/barograph-db/barograph/cluster/backup/archive"
+	"github.com/barograph-db/barograph/cluster/backup/bucket"
+	"github.com/barograph-db/barograph/cluster/backup/restore"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/problems"
-	"github.com/barograph-db/barograph/ingest/feed/backup/archive"
-	"github.com/barograph-db/barograph/ingest/feed/backup/bucket"
-	"github.com/barograph-db/barograph/ingest/feed/backup/restore"
 	"github.com/barograph-db/barograph/storage/series"
 )
 

@@ -49,7 +49,7 @@ var private = []struct {
 	},
 	{[]string{"ingest/feed"}, []string{"cmd", "ingest/site/merge"}, "the write path knows nothing of the change feed"},
 	{
-		[]string{"ingest/feed/backup", "ingest/remotewrite/sender", "ingest/standby"},
+		[]string{"cluster/backup", "ingest/remotewrite/sender", "ingest/standby"},
 		[]string{"cmd"},
 		"the feed imports none of its readers, and no reader imports another",
 	},
@@ -108,7 +108,7 @@ var allowedDespite = []string{
 var testOnly = []string{
 	"cmd/barograph/e2e/coveragetest", "cmd/barograph/e2e/lifetest",
 	"cluster/peers/peerstest", "cluster/simnet", "cluster/trust/trusttest", "cmd/barograph/web/access/oidc/oidctest", "cmd/barograph/e2e/flinktest",
-	"ingest/feed/backup/bucket/buckettest", "ingest/internal/ingesttest", "querier/queriertest", "querier/queriertest/nativecases",
+	"cluster/backup/bucket/buckettest", "ingest/internal/ingesttest", "querier/queriertest", "querier/queriertest/nativecases",
 	"storage/storagetest", "storage/storagetest/crashfs", "storage/storagetest/reuse", "storage/storagetest/testenv", "storage/storagetest/variants",
 }
 
@@ -187,7 +187,7 @@ func TestImportRules(t *testing.T) {
 		{"ruler", "cluster/consensus"},
 		{"ingest/replication/router", "ingest/feed"},
 		{"ingest/feed", "ingest/standby/wire"},
-		{"ingest/feed/backup/archive", "ingest/standby"},
+		{"cluster/backup/archive", "ingest/standby"},
 		{"cmd/barograph/problems", "cmd/barograph/node"},
 	} {
 		require.NotEmpty(t, refusal(edge[0], edge[1]), edge)

@@ -131,7 +131,7 @@ func TestFormatFiles(t *testing.T) {
 		"cluster/gossip/testdata/facts.v1":                    true,
 		"querier/partial/testdata/v1.bin":                     true,
 		"storage/cardinality/testdata/counts.v1.bin":          true,
-		"ingest/feed/backup/testdata/0.3.0/manifest":          true,
+		"cluster/backup/testdata/0.3.0/manifest":              true,
 		"cmd/barograph/e2e/testdata/released-5e88f06e.tar.gz": true,
 		"cmd/barograph/node/testdata/names.txt":               true,
 		"cluster/rpc/testdata/fuzz/FuzzHello/0123":            false,

@@ -81,7 +81,7 @@ var fullTests = []choice{
 	{dir: nodeDir, tests: "TestTwoSites|TestActiveSites|TestCutOffSites", mode: invariants, args: "-sim.seed=SEED"},
 	{dir: nodeDir, tests: "TestSimulatedCopy", mode: invariants, args: "-sim.copy=SEED"},
 	{dir: nodeDir, tests: "TestMonthOfOperations", mode: invariants, args: "-month.fresh=2 -sim.first=SEED"},
-	{dir: "ingest/feed/backup", tests: "TestBadDays", mode: invariants, args: "-baddays.seed=SEED"},
+	{dir: "cluster/backup", tests: "TestBadDays", mode: invariants, args: "-baddays.seed=SEED"},
 	{dir: "querier", tests: "TestInterruptedOperations|TestInterruptedWithinSeries", mode: invariants, args: "-interrupt.seed=SEED"},
 	// Without a time, each test compares a fixed number of data sets, so that a repeated run reaches the one that has failed.
 	{dir: "querier", tests: "Test.*Differential.*|TestDownsampledProperties|TestCached|TestCachedInCluster", mode: invariants, args: "-differential.seed=SEED -differential.time=0"},

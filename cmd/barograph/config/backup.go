@@ -11,7 +11,7 @@ import (
 
 	promconfig "github.com/prometheus/common/config"
 
-	"github.com/barograph-db/barograph/ingest/feed/backup/bucket"
+	"github.com/barograph-db/barograph/cluster/backup/bucket"
 	"github.com/barograph-db/barograph/storage/series"
 )
 

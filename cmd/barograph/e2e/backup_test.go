@@ -19,9 +19,9 @@ import (
 	promv1 "github.com/prometheus/client_golang/api/prometheus/v1"
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cluster/backup/bucket"
+	"github.com/barograph-db/barograph/cluster/backup/bucket/buckettest"
 	"github.com/barograph-db/barograph/cluster/loopback"
-	"github.com/barograph-db/barograph/ingest/feed/backup/bucket"
-	"github.com/barograph-db/barograph/ingest/feed/backup/bucket/buckettest"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 

@@ -24,9 +24,9 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/ingest/feed/backup/archive"
-	"github.com/barograph-db/barograph/ingest/feed/backup/bucket"
-	"github.com/barograph-db/barograph/ingest/feed/backup/bucket/buckettest"
+	"github.com/barograph-db/barograph/cluster/backup/archive"
+	"github.com/barograph-db/barograph/cluster/backup/bucket"
+	"github.com/barograph-db/barograph/cluster/backup/bucket/buckettest"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 

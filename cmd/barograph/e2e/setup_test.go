@@ -21,9 +21,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cluster/backup/bucket/buckettest"
 	"github.com/barograph-db/barograph/cluster/trust"
 	"github.com/barograph-db/barograph/cluster/trust/trusttest"
-	"github.com/barograph-db/barograph/ingest/feed/backup/bucket/buckettest"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/ingest/feed/backup"
+	"github.com/barograph-db/barograph/cluster/backup"
 )
 
 // wrongBackup gives one node another section, or none.

@@ -9,8 +9,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/barograph-db/barograph/ingest/feed/backup/bucket"
-	"github.com/barograph-db/barograph/ingest/feed/backup/restore"
+	"github.com/barograph-db/barograph/cluster/backup/bucket"
+	"github.com/barograph-db/barograph/cluster/backup/restore"
 	"github.com/barograph-db/barograph/storage/series"
 )
 

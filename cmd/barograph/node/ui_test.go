@@ -15,9 +15,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cluster/backup"
 	"github.com/barograph-db/barograph/cluster/loopback"
 	"github.com/barograph-db/barograph/cmd/barograph/web/access"
-	"github.com/barograph-db/barograph/ingest/feed/backup"
 	"github.com/barograph-db/barograph/querier/regions"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )

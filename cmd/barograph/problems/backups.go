@@ -11,7 +11,7 @@ import (
 	"github.com/prometheus/common/model"
 
 	"github.com/barograph-db/barograph/cluster"
-	"github.com/barograph-db/barograph/ingest/feed/backup"
+	"github.com/barograph-db/barograph/cluster/backup"
 )
 
 // The conditions of backups. Both are listed as the problem backup-late. Their Text is the last error, if the node knows it.

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/barograph-db/barograph/ingest/feed/backup/bucket"
-	"github.com/barograph-db/barograph/ingest/feed/backup/restore"
+	"github.com/barograph-db/barograph/cluster/backup/bucket"
+	"github.com/barograph-db/barograph/cluster/backup/restore"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/series"

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/barograph-db/barograph/ingest/feed/backup/restore"
+	"github.com/barograph-db/barograph/cluster/backup/restore"
 )
 
 const (

@@ -11,10 +11,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/barograph-db/barograph/cluster/backup/restore"
 	"github.com/barograph-db/barograph/cluster/catalog"
 	"github.com/barograph-db/barograph/cmd/barograph/migrate/export"
 	"github.com/barograph-db/barograph/ingest/bulk"
-	"github.com/barograph-db/barograph/ingest/feed/backup/restore"
 	"github.com/barograph-db/barograph/storage/series"
 )
 

@@ -5,9 +5,9 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/barograph-db/barograph/cluster/backup"
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/rpc"
-	"github.com/barograph-db/barograph/ingest/feed/backup"
 	"github.com/barograph-db/barograph/ingest/standby/source"
 	"github.com/barograph-db/barograph/querier/regions"
 	"github.com/barograph-db/barograph/storage/base/envelope"
