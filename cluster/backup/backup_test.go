@@ -14,7 +14,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/backup/archive"
 	"github.com/barograph-db/barograph/cluster/backup/bucket"
-	"github.com/barograph-db/barograph/ingest/feed"
+	"github.com/barograph-db/barograph/cluster/feed"
 	"github.com/barograph-db/barograph/storage/bundle"
 	"github.com/barograph-db/barograph/storage/changes"
 	"github.com/barograph-db/barograph/storage/chunk"

@@ -6,7 +6,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/backup/archive"
 	"github.com/barograph-db/barograph/cluster/catalog"
-	"github.com/barograph-db/barograph/ingest/feed"
+	"github.com/barograph-db/barograph/cluster/feed"
 	"github.com/barograph-db/barograph/storage/series"
 )
 

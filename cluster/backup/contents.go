@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/barograph-db/barograph/cluster/backup/archive"
-	"github.com/barograph-db/barograph/ingest/feed"
+	"github.com/barograph-db/barograph/cluster/feed"
 	"github.com/barograph-db/barograph/storage/series"
 )
 

@@ -9,9 +9,9 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/backup/bucket"
 	"github.com/barograph-db/barograph/cluster/catalog"
+	"github.com/barograph-db/barograph/cluster/feed"
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/vote"
-	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/storage/base/wallclock"
 	"github.com/barograph-db/barograph/storage/expiry"
 	"github.com/barograph-db/barograph/storage/series"

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/barograph-db/barograph/cluster/backup/archive"
+	"github.com/barograph-db/barograph/cluster/feed"
 	"github.com/barograph-db/barograph/cluster/placement"
-	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/storage/series"
 )
 

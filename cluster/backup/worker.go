@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/backup/archive"
-	"github.com/barograph-db/barograph/ingest/feed"
+	"github.com/barograph-db/barograph/cluster/feed"
 	"github.com/barograph-db/barograph/storage/bundle"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/expiry"

@@ -19,7 +19,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/backup/archive"
 	"github.com/barograph-db/barograph/cluster/backup/bucket"
 	"github.com/barograph-db/barograph/cluster/catalog"
-	"github.com/barograph-db/barograph/ingest/feed"
+	"github.com/barograph-db/barograph/cluster/feed"
 	"github.com/barograph-db/barograph/storage/bundle"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"

@@ -47,7 +47,7 @@ var private = []struct {
 		[]string{"cluster", "cmd"},
 		"features reach the cluster through cluster/peers",
 	},
-	{[]string{"ingest/feed"}, []string{"cmd", "ingest/site/merge"}, "the write path knows nothing of the change feed"},
+	{[]string{"cluster/feed"}, []string{"cmd", "ingest/site/merge"}, "the write path knows nothing of the change feed"},
 	{
 		[]string{"cluster/backup", "ingest/remotewrite/sender", "ingest/standby"},
 		[]string{"cmd"},
@@ -185,8 +185,8 @@ func TestImportRules(t *testing.T) {
 		{"querier", "storage"},
 		{"querier/leaf", "storage/head"},
 		{"ruler", "cluster/consensus"},
-		{"ingest/replication/router", "ingest/feed"},
-		{"ingest/feed", "ingest/standby/wire"},
+		{"ingest/replication/router", "cluster/feed"},
+		{"cluster/feed", "ingest/standby/wire"},
 		{"cluster/backup/archive", "ingest/standby"},
 		{"cmd/barograph/problems", "cmd/barograph/node"},
 	} {

@@ -5,7 +5,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/barograph-db/barograph/ingest/feed"
+	"github.com/barograph-db/barograph/cluster/feed"
 	"github.com/barograph-db/barograph/ingest/standby"
 	"github.com/barograph-db/barograph/storage/series"
 )

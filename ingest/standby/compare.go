@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/barograph-db/barograph/ingest/feed"
+	"github.com/barograph-db/barograph/cluster/feed"
 )
 
 // compareBudget is the time after which a comparison leaves the remaining partitions to the next task.

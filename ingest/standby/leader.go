@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/barograph-db/barograph/cluster/feed"
 	"github.com/barograph-db/barograph/cluster/remote"
-	"github.com/barograph-db/barograph/ingest/feed"
 )
 
 const (

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/catalog"
+	"github.com/barograph-db/barograph/cluster/feed"
 	"github.com/barograph-db/barograph/cluster/remote"
 	"github.com/barograph-db/barograph/cluster/throttle"
-	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/ingest/standby/source"
 	"github.com/barograph-db/barograph/ingest/standby/wire"
 	"github.com/barograph-db/barograph/storage/coverage"

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"time"
 
-	"github.com/barograph-db/barograph/ingest/feed"
+	"github.com/barograph-db/barograph/cluster/feed"
 )
 
 const (

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/barograph-db/barograph/cluster/feed"
 	"github.com/barograph-db/barograph/cluster/throttle"
 	"github.com/barograph-db/barograph/ingest"
-	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/ingest/standby/wire"
 )
 

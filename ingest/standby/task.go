@@ -3,7 +3,7 @@ package standby
 import (
 	"time"
 
-	"github.com/barograph-db/barograph/ingest/feed"
+	"github.com/barograph-db/barograph/cluster/feed"
 )
 
 // taskMethod takes a task and returns its result, both in JSON. See docs/formats/follow-tasks.md.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/barograph-db/barograph/ingest/feed"
+	"github.com/barograph-db/barograph/cluster/feed"
 )
 
 // minTaskRate is the smallest share of Settings.Rate, in bytes a second, for which another node joins a wave. One node easily

@@ -11,9 +11,9 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	"github.com/barograph-db/barograph/cluster/feed"
 	"github.com/barograph-db/barograph/cluster/remote"
 	"github.com/barograph-db/barograph/ingest"
-	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/storage/base/backoff"
 )
 

@@ -1,7 +1,7 @@
 package archive
 
 import (
-	"github.com/barograph-db/barograph/ingest/feed"
+	"github.com/barograph-db/barograph/cluster/feed"
 	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/expiry"
 	"github.com/barograph-db/barograph/storage/series"

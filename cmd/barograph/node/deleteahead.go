@@ -7,7 +7,7 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
-	"github.com/barograph-db/barograph/ingest/feed"
+	"github.com/barograph-db/barograph/cluster/feed"
 	"github.com/barograph-db/barograph/querier/api"
 	"github.com/barograph-db/barograph/storage/base/durable"
 	"github.com/barograph-db/barograph/storage/chunk"

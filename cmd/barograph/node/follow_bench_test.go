@@ -18,8 +18,8 @@ import (
 	"github.com/prometheus/prometheus/prompb"
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cluster/feed"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
-	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/ingest/standby"
 	"github.com/barograph-db/barograph/ingest/standby/source"
 	"github.com/barograph-db/barograph/ingest/standby/wire"

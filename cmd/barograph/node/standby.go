@@ -12,10 +12,10 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/barograph-db/barograph/cluster/feed"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/web/access"
 	"github.com/barograph-db/barograph/cmd/barograph/web/server"
-	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/ingest/standby"
 	"github.com/barograph-db/barograph/ingest/standby/source"
 	"github.com/barograph-db/barograph/querier"

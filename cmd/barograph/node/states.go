@@ -10,10 +10,10 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/backup"
 	"github.com/barograph-db/barograph/cluster/consensus"
+	"github.com/barograph-db/barograph/cluster/feed"
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cmd/barograph/retention"
-	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/ingest/remotewrite/sender"
 	"github.com/barograph-db/barograph/ingest/site/merge"
 	"github.com/barograph-db/barograph/ingest/standby"

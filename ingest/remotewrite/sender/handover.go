@@ -6,10 +6,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/barograph-db/barograph/cluster/feed"
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cluster/rpc"
-	"github.com/barograph-db/barograph/ingest/feed"
 )
 
 const (

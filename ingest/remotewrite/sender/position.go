@@ -3,7 +3,7 @@ package sender
 import (
 	"sync"
 
-	"github.com/barograph-db/barograph/ingest/feed"
+	"github.com/barograph-db/barograph/cluster/feed"
 	"github.com/barograph-db/barograph/storage/series"
 )
 

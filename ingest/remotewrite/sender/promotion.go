@@ -5,7 +5,7 @@ import (
 	"context"
 	"encoding/json"
 
-	"github.com/barograph-db/barograph/ingest/feed"
+	"github.com/barograph-db/barograph/cluster/feed"
 	"github.com/barograph-db/barograph/storage/base/durable"
 	"github.com/barograph-db/barograph/storage/series"
 )

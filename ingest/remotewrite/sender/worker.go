@@ -9,7 +9,7 @@ import (
 
 	"github.com/prometheus/prometheus/tsdb/chunkenc"
 
-	"github.com/barograph-db/barograph/ingest/feed"
+	"github.com/barograph-db/barograph/cluster/feed"
 	"github.com/barograph-db/barograph/ingest/remotewrite/sender/client"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/frame"

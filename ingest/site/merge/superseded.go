@@ -11,7 +11,7 @@ import (
 	"github.com/prometheus/prometheus/model/value"
 
 	"github.com/barograph-db/barograph/cluster/catalog"
-	"github.com/barograph-db/barograph/ingest/feed"
+	"github.com/barograph-db/barograph/cluster/feed"
 	"github.com/barograph-db/barograph/ingest/push/groups"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"

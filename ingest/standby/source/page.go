@@ -1,7 +1,7 @@
 package source
 
 import (
-	"github.com/barograph-db/barograph/ingest/feed"
+	"github.com/barograph-db/barograph/cluster/feed"
 	"github.com/barograph-db/barograph/storage/chunk"
 )
 

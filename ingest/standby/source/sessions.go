@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/barograph-db/barograph/ingest/feed"
+	"github.com/barograph-db/barograph/cluster/feed"
 	"github.com/barograph-db/barograph/ingest/standby/wire"
 )
 

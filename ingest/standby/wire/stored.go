@@ -4,7 +4,7 @@ import (
 	"errors"
 	"io"
 
-	"github.com/barograph-db/barograph/ingest/feed"
+	"github.com/barograph-db/barograph/cluster/feed"
 	"github.com/barograph-db/barograph/storage/base/fields"
 	"github.com/barograph-db/barograph/storage/base/zstdpool"
 	"github.com/barograph-db/barograph/storage/chunk"
