@@ -47,7 +47,7 @@ func isFinite(text string) bool {
 }
 
 // mistakable matches the texts that a spreadsheet could take for something else, even if they are quoted. The web UI has the same
-// rules in page/src/query/csv.ts.
+// rules in web/page/src/query/csv.ts.
 var mistakable = regexp.MustCompile(`(?i)` + strings.Join([]string{
 	`^[^\p{L}_/{]`, // Numbers, dates, times, formulas, and what has white space before it.
 	`^(true|false)\s*$`,

@@ -43,16 +43,17 @@ var private = []struct {
 		"other folders know only the formats of the storage",
 	},
 	{
-		[]string{"cluster/completeness", "cluster/consensus", "cluster/replica/deletions", "cluster/replica/gaps", "cluster/gossip", "cluster/replica/horizon", "cluster/replica/move", "cluster/recovery", "cluster/replica/repair", "cluster/replica/rescue", "cluster/upgrade"},
+		[]string{"cluster/completeness", "cluster/consensus", "cluster/fitness", "cluster/gossip", "cluster/recovery", "cluster/replica", "cluster/upgrade"},
 		[]string{"cluster", "cmd"},
 		"features reach the cluster through cluster/peers",
 	},
-	{[]string{"cluster/feed"}, []string{"cmd", "ingest/site/merge"}, "the write path knows nothing of the change feed"},
 	{
-		[]string{"cluster/backup", "ingest/remotewrite/sender", "ingest/standby"},
-		[]string{"cmd"},
-		"the feed imports none of its readers, and no reader imports another",
+		[]string{"cluster/feed"},
+		[]string{"cmd", "cluster/backup", "ingest/remotewrite/sender", "ingest/site", "ingest/standby"},
+		"the write path knows nothing of the change feed",
 	},
+	{[]string{"cluster/backup", "ingest/remotewrite/sender", "ingest/site"}, []string{"cmd"}, "no reader of the feed imports another"},
+	{[]string{"ingest/standby"}, []string{"cmd", "ingest/site"}, "only a site builds on a standby"},
 }
 
 // forbidden are imports that no package of ours may have outside tests, directly or through
@@ -149,6 +150,8 @@ func refusal(from, to string) string {
 	switch {
 	case to == "cmd/barograph/node" && from != "cmd/barograph":
 		return "only the command starts a node"
+	case within(from)("storage/base") && !within(to)("storage/base"):
+		return "storage/base knows nothing of time series"
 	case other == folder:
 	case from == "bench" && to == "storage": // It writes data directories for the nodes that it starts.
 	case !slices.Contains(layers[folder], other):
@@ -180,7 +183,9 @@ func TestImportEdges(t *testing.T) {
 
 func TestImportRules(t *testing.T) {
 	for _, edge := range [][2]string{
+		{"storage/base/fields", "storage/series"},
 		{"storage/head", "cluster/placement"},
+		{"ingest/push", "cluster/replica/gaps"},
 		{"ingest/push", "querier/plan"},
 		{"querier", "storage"},
 		{"querier/leaf", "storage/head"},

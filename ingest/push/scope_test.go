@@ -225,7 +225,7 @@ func TestImportWithinAScope(t *testing.T) {
 		c := w.backUp(time.Hour)
 		// A forged entry has a key in the scope, and the series of another user.
 		forged := c.PushedGroups[0]
-		forged.Key, forged.List = groups.Of(map[string]string{"job": "forged", "team": "b"}), nil
+		forged.Key, forged.List = string(groups.Of(map[string]string{"job": "forged", "team": "b"})), nil
 		for _, g := range c.PushedGroups {
 			if groups.Group(g.Key).Job() == "a" {
 				forged.List = g.List
