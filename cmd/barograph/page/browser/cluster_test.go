@@ -112,7 +112,7 @@ func endQuery(t *testing.T, asked, other *node) {
 	w.open(other.url + "/queries")
 	w.shows("quantile_over_time")
 	w.looks("queries")
-	w.tabTo(".queries-end[aria-label*=quantile_over_time]")
+	w.tabTo(".queries-end[aria-description*=quantile_over_time]")
 	w.press(kb.Enter)
 	require.Contains(t, receive(t, response, "the query ends"), "the query was ended on request after")
 

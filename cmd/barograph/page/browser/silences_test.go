@@ -305,7 +305,7 @@ func TestSilenceActionsHappenOnce(t *testing.T) {
 	})
 	w.scenario("double click on Acknowledge", func() {
 		w.open(n.url + "/notifications?alert=" + w.alerts("")[0].ID)
-		w.doubleClick("button[aria-label^=Acknowledge]")
+		w.doubleClick("button[aria-description^=Acknowledge]")
 		w.shows("Acknowledged by ops")
 		require.Len(w.t, w.inForce(), 1)
 

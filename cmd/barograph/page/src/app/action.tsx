@@ -76,7 +76,7 @@ export function useAction(name: string, { id = '', form = false }: { id?: string
 export const isRepeat = (click: MouseEvent): boolean => click.detail > 1
 
 interface ActionButtonProps {
-  /** See useAction. The name is also what screen readers announce. */
+  /** See useAction. Screen readers announce the name after the text of the button. */
   name: string
   id?: string
   task: Task
@@ -101,7 +101,14 @@ export function ActionButton({ name, id, task, onEnd, unavailable, busy, class: 
   }
   // Unlike disabled, aria-disabled keeps the focus on the button.
   return (
-    <button type="button" class={extra} aria-label={name} title={unavailable} aria-disabled={pending || !!unavailable} onClick={onClick}>
+    <button
+      type="button"
+      class={extra}
+      aria-description={name}
+      title={unavailable}
+      aria-disabled={pending || !!unavailable}
+      onClick={onClick}
+    >
       {pending ? busy : children}
     </button>
   )
