@@ -2,8 +2,11 @@ package catalog
 
 import "fmt"
 
-// maxReason and MaxName limit the texts of a Rejection, in characters.
-const maxReason, MaxName = 500, 300
+// These limit the texts of a Rejection, in characters.
+const (
+	MaxName   = 300
+	maxReason = 500
+)
 
 // Outcome is the result for one entry of a catalog. The zero value means that it was added.
 type Outcome struct {
