@@ -31,7 +31,8 @@ func (a *Added) RejectAlerting(records int, why error) {
 func (a *Added) Count(c *Counts, kind string, name func() string, o Outcome) {
 	switch {
 	case o.Rejected != nil:
-		if c.Rejected++; len(a.Rejections) < maxRejections {
+		c.Rejected++
+		if len(a.Rejections) < maxRejections {
 			a.Rejections = append(a.Rejections, Rejection{
 				Kind: kind, Name: fmt.Sprintf("%.*s", MaxName, name()), Reason: fmt.Sprintf("%.*s", maxReason, o.Rejected),
 			})

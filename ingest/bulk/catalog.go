@@ -167,7 +167,8 @@ func (im *CatalogImporter) addAlerting(ctx context.Context, records map[string][
 		return nil
 	}
 	o, err := im.opts.AddAlerting(ctx, records)
-	if added.Alerting = (catalog.Counts{Added: len(records) - o.Skipped - o.Rejected, Skipped: o.Skipped}); o.Rejected > 0 {
+	added.Alerting = catalog.Counts{Added: len(records) - o.Skipped - o.Rejected, Skipped: o.Skipped}
+	if o.Rejected > 0 {
 		added.RejectAlerting(o.Rejected, errors.New(o.Reason))
 	}
 	return err
