@@ -17,7 +17,11 @@ test('only the titles of pages become links', () => {
 // The list of pages is read as text, because the views that it imports need a browser.
 test('each page that the nodes name in a remedy links to the tab with that title', () => {
   const tabs = new Map([...pagesSource.matchAll(/names: \['([^']+)'[^\]]*\],\s*title: '([^']+)'/g)].map(([, path, title]) => [title, path]))
-  const sources = import.meta.glob<string>(['../../../../problems/*.go', '!**/*_test.go'], { query: '?raw', import: 'default', eager: true })
+  const sources = import.meta.glob<string>(['../../../../problems/*.go', '!**/*_test.go'], {
+    query: '?raw',
+    import: 'default',
+    eager: true,
+  })
   const code = Object.values(sources)
     .join('\n')
     .replace(/^\s*\/\/.*/gm, '')
