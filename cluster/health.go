@@ -121,7 +121,7 @@ func cut(s string, maxBytes int) string {
 	return strings.ToValidUTF8(excerpt.Within(s, maxBytes, "…"), "")
 }
 
-// append encodes the health; docs/formats/gossip.md describes the format.
+// append encodes the health; docs/internals/formats/gossip.md describes the format.
 func (v *NodeHealth) append(b []byte) []byte {
 	b = fields.AppendText(append(b, healthVersion), v.Web)
 	for _, n := range []int64{

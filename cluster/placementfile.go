@@ -6,7 +6,7 @@ import (
 	"hash/crc32"
 )
 
-// The file has an encoded agreed, with a checksum unless it is from before 0.8.0; see docs/formats/placement.md. A wrong
+// The file has an encoded agreed, with a checksum unless it is from before 0.8.0; see docs/internals/formats/placement.md. A wrong
 // epoch would overrule Raft, and other nodes would fetch it.
 const (
 	placementFile         = "placement"

@@ -20,7 +20,7 @@ const (
 	maxSpread     = 1 << 20 // bytes
 )
 
-// spreadJSON is the content of the file; see docs/formats/placement.md.
+// spreadJSON is the content of the file; see docs/internals/formats/placement.md.
 type spreadJSON struct {
 	Version   int    `json:"version"`
 	ClusterID string `json:"region"`

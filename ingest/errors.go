@@ -82,7 +82,7 @@ const (
 	Passing
 )
 
-// reasons has the IDs, classes, statuses and messages. docs/errors.md explains each ID; a test checks that.
+// reasons has the IDs, classes, statuses and messages. docs/reference/errors.md explains each ID; a test checks that.
 var reasons = [numReasons]struct {
 	id      string
 	class   Class

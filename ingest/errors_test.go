@@ -78,7 +78,7 @@ var refusals = map[ingest.Reason]struct {
 }
 
 func TestReasonsAreWholeAndExplained(t *testing.T) {
-	docs, err := os.ReadFile("../docs/errors.md")
+	docs, err := os.ReadFile("../docs/reference/errors.md")
 	require.NoError(t, err)
 	ids := map[string]bool{}
 	for r := range ingest.Reasons {

@@ -8,7 +8,7 @@ import (
 )
 
 // A part keeps the series of a metric together within each band of shards. Wider bands save disk reads in queries, and cost
-// some in copies of single shards; see docs/decisions.
+// some in copies of single shards; see docs/internals/decisions.
 
 const (
 	// narrowBandBits gives bands of 8 shards. A flush writes one stripe of the head at a time, so its bands can't be wider.

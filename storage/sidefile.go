@@ -12,7 +12,7 @@ import (
 	"github.com/barograph-db/barograph/storage/base/diskfull"
 )
 
-// A side file holds one number; see docs/formats/losses.md.
+// A side file holds one number; see docs/internals/formats/losses.md.
 const (
 	sideFileVersion = 1
 	sideFileBytes   = 1 + 8 + crc32.Size

@@ -14,7 +14,7 @@ import (
 // a later manifest has been written.
 const maxPending = 8
 
-// checkpoint is committed with the cursor: see docs/formats/backup.md.
+// checkpoint is committed with the cursor: see docs/internals/formats/backup.md.
 type checkpoint struct {
 	// Manifest is the key of the manifest that belongs to the cursor, and Location says where it is.
 	Manifest string `json:"manifest,omitempty"`

@@ -10,5 +10,5 @@
 //
 // A Snapshot describes a snapshot directory: its cluster, its node and the shards that it holds. A SnapshotCoverage says what it lacks.
 //
-// docs/formats/catalog.md defines the encodings. An Origin is safe for concurrent use.
+// docs/internals/formats/catalog.md defines the encodings. An Origin is safe for concurrent use.
 package catalog

@@ -25,7 +25,7 @@
 //
 // # On disk
 //
-// One Pebble database in Options.Dir holds the log, Raft's own values and one snapshot; docs/formats/consensus.md
+// One Pebble database in Options.Dir holds the log, Raft's own values and one snapshot; docs/internals/formats/consensus.md
 // describes its rows. Everything is synced before Raft continues. A directory belongs to one node, and Open rejects
 // another node's. Open also rejects a corrupt store. Pebble alone would not notice lost writes at the end of its log,
 // so a second file counts the writes (see witness.go): a voter that has forgotten its vote could elect a second leader.

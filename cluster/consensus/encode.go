@@ -14,7 +14,7 @@ import (
 	"github.com/barograph-db/barograph/storage/base/fields"
 )
 
-// version of all encodings; docs/formats/consensus.md describes them.
+// version of all encodings; docs/internals/formats/consensus.md describes them.
 const version = 1
 
 // Limits for decoding.

@@ -7,7 +7,7 @@
 //
 // Only the first such start asks. Once the node has run standalone, its peers must repair all of their samples from it when it rejoins.
 //
-// The file membership has what the missing flags would say, and whether the node has run without them (docs/formats/settings.md).
+// The file membership has what the missing flags would say, and whether the node has run without them (docs/internals/formats/settings.md).
 // A member that has lost the file assumes that it has.
 //
 // A Guard must not be used concurrently.

@@ -41,7 +41,7 @@ type Deletions struct {
 	list list
 }
 
-// list is the snapshot: see docs/formats/follow.md.
+// list is the snapshot: see docs/internals/formats/follow.md.
 type list struct {
 	Version int `json:"version"`
 	// Last is the number of the last deletion: they are numbered from 1 on.

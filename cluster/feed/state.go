@@ -27,7 +27,7 @@ type Position interface{ number() uint64 }
 // Proposer applies a command to a replicated state on all nodes, and returns the result.
 type Proposer func(ctx context.Context, state string, command []byte) (result []byte, err error)
 
-// State has the committed cursor of a reader. It implements consensus.State. See docs/formats/follow.md for its commands.
+// State has the committed cursor of a reader. It implements consensus.State. See docs/internals/formats/follow.md for its commands.
 type State[P Position] struct {
 	name, what string
 

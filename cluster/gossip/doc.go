@@ -102,7 +102,7 @@
 //
 // # Bytes
 //
-// memberlist defines its own messages. This package adds the following, which docs/formats/gossip.md describes too:
+// memberlist defines its own messages. This package adds the following, which docs/internals/formats/gossip.md describes too:
 //
 //	metadata = | version u8 = 1 | protocol u8 | lowest u8 | uvarint weight | uvarint started, Unix ms |
 //	           | rpc address | name | zone | region | software | [cluster ID 16 bytes] | what later versions add |

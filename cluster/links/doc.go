@@ -17,5 +17,5 @@
 //
 // Each node decides for itself, from gossip, so no RPC to it is needed.
 //
-// docs/formats/gossip.md has the encoding of a report. All methods but Run may be called concurrently.
+// docs/internals/formats/gossip.md has the encoding of a report. All methods but Run may be called concurrently.
 package links

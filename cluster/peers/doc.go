@@ -12,7 +12,7 @@
 //
 // # Compatibility
 //
-// The names of methods, states and gossip keys are part of the protocol between nodes, and docs/formats/rpc.md lists the
+// The names of methods, states and gossip keys are part of the protocol between nodes, and docs/internals/formats/rpc.md lists the
 // methods. A node of an older release answers rpc.NotFound for a method that it lacks. It can't skip a command for a state
 // that it does not know, so a feature checks AllSupport before its first command.
 //

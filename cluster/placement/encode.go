@@ -11,7 +11,7 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// The versions of the encoding; docs/formats/placement.md describes them. A placement without Forwarding has the first
+// The versions of the encoding; docs/internals/formats/placement.md describes them. A placement without Forwarding has the first
 // one, which nodes of earlier releases can read.
 const (
 	firstVersion      = 1

@@ -6,7 +6,7 @@
 // increases when an upgrade is finalized (package upgrade), and never decreases. So a node that is down never turns a feature off.
 //
 // Each node caches the version in a file. The storage needs it before Raft is open, and it must outlive a recovery that resets
-// a state. docs/formats/version.md describes the file and the command.
+// a state. docs/internals/formats/version.md describes the file and the command.
 //
 // All methods may be called concurrently.
 package protocol

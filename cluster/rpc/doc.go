@@ -14,7 +14,7 @@
 //
 // # Bytes
 //
-// Each connection begins with a handshake. docs/formats/rpc.md describes all messages:
+// Each connection begins with a handshake. docs/internals/formats/rpc.md describes all messages:
 //
 //	hello   = | magic "barorpc\n" | length u16 | lowest u8 | highest u8 | purpose u8 | to 16 bytes | identity | text kind | window u32 |
 //	answer  = | magic "barorpc\n" | length u16 | refusal u8 = 0 | version u8 | identity | window u32 |

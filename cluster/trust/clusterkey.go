@@ -44,7 +44,7 @@ func identityOf(peer []*x509.Certificate) (identity, bool) {
 	return identity(public), true
 }
 
-// loadClusterKeys derives all material from the cluster keys in a file. docs/formats/rpc.md specifies how.
+// loadClusterKeys derives all material from the cluster keys in a file. docs/internals/formats/rpc.md specifies how.
 func loadClusterKeys(path string) (*material, error) {
 	text, err := read("cluster key", path)
 	if err != nil {

@@ -11,6 +11,6 @@
 // in force, and a death never decides a vote. A node whose value is unknown votes for the one in force.
 // Rule files have their own summary in gossip, and are counted in the same way (see Wins).
 //
-// Nothing is stored, and Raft's leadership does not depend on any of it. docs/formats/gossip.md describes the entry. A Board may be
+// Nothing is stored, and Raft's leadership does not depend on any of it. docs/internals/formats/gossip.md describes the entry. A Board may be
 // used concurrently.
 package vote

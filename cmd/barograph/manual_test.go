@@ -89,7 +89,7 @@ func TestDocsOfIndex(t *testing.T) {
 	pages := manual(t)
 	for path := range pages {
 		page, inDocs := strings.CutPrefix(path, "docs/")
-		if inDocs && page != "README.md" && !strings.HasPrefix(page, "formats/") && !strings.HasPrefix(page, "decisions/") {
+		if inDocs && page != "README.md" && !strings.HasPrefix(page, "internals/formats/") && !strings.HasPrefix(page, "internals/decisions/") {
 			require.True(t, strings.Contains(pages["docs/README.md"], "]("+page+")"), "docs/README.md lacks %s", page)
 		}
 	}
@@ -98,7 +98,7 @@ func TestDocsOfIndex(t *testing.T) {
 // Each error ID that the code spells out has an anchor. Package ingest checks those that it composes.
 func TestDocsOfErrorIDs(t *testing.T) {
 	testenv.NoRace(t)
-	known := anchors(manual(t)["docs/errors.md"])
+	known := anchors(manual(t)["docs/reference/errors.md"])
 	id := regexp.MustCompile(`\((err-barograph-[a-z-]*[a-z])\)|Unavailable\(w, "([a-z]+)"`)
 	found := 0
 	for path, text := range source(t) {
@@ -247,7 +247,7 @@ func TestDocsOfSharedNames(t *testing.T) {
 	pages := manual(t)
 	formats := ""
 	for path, text := range pages {
-		if strings.HasPrefix(path, "docs/formats/") {
+		if strings.HasPrefix(path, "docs/internals/formats/") {
 			formats += text
 		}
 	}

@@ -21,7 +21,7 @@ const (
 
 // slacken lets the kernel wake the node's threads up to 5 ms late, so that one wake-up can serve several timers. The Go
 // runtime's monitor sleeps for 20 µs at a time while a node is neither idle nor busy. With the default slack that takes
-// a sixth of the CPU time of a cluster's write path (docs/decisions/0015).
+// a sixth of the CPU time of a cluster's write path (docs/internals/decisions/0015).
 //
 // A thread inherits the slack of the thread that created it, and the monitor starts before any code of this program. So
 // the program executes itself again in the same process, which keeps its slack. If that fails, the node runs with the

@@ -20,7 +20,7 @@ func TestPackagesHaveTheManual(t *testing.T) {
 		installed = append(installed, path)
 	}
 	require.Subset(t, installed, []string{
-		"/usr/share/doc/barograph/CHANGELOG.md", "/usr/share/doc/barograph/docs/errors.md", "/usr/share/doc/barograph/docs/pictures/upgrade.svg",
+		"/usr/share/doc/barograph/CHANGELOG.md", "/usr/share/doc/barograph/docs/reference/errors.md", "/usr/share/doc/barograph/docs/pictures/upgrade.svg",
 		"/usr/share/barograph/examples/barograph.alerts.yml", "/usr/share/barograph/grafana/datasource.yml",
 	})
 }

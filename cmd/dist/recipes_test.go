@@ -14,7 +14,7 @@ import (
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
-const kubernetesManual = "../../docs/kubernetes.md"
+const kubernetesManual = "../../docs/operations/kubernetes.md"
 
 // manualSection returns the text between a heading of the page about Kubernetes and the next one.
 func manualSection(t *testing.T, heading string) string {

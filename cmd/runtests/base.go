@@ -55,7 +55,7 @@ func obstacle(lines map[string]int) string {
 		switch {
 		case file == "go.mod" || formatFile.MatchString(file):
 			return file + " has changed"
-		case strings.HasPrefix(file, "docs/formats/"):
+		case strings.HasPrefix(file, "docs/internals/formats/"):
 			formatPage = file
 		case !isManual(file) && !testFile.MatchString(file):
 			sourceLines += lines[file]

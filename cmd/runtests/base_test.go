@@ -108,8 +108,8 @@ func TestLateFixLeavesTheRightSuitesPending(t *testing.T) {
 		"go.mod":                {map[string]string{"go.mod": "module m // edited\n"}, all},
 		"protocol":              {map[string]string{"cluster/protocol/versions.go": source(1)}, all},
 		"fixture of a format":   {map[string]string{"wal/testdata/v2/segment": "new"}, all},
-		"page of a format":      {map[string]string{"docs/formats/wal.md": "", "wal/wal.go": source(1)}, all},
-		"typo in a format page": {map[string]string{"docs/formats/wal.md": ""}, []string{"TestManual"}},
+		"page of a format":      {map[string]string{"docs/internals/formats/wal.md": "", "wal/wal.go": source(1)}, all},
+		"typo in a format page": {map[string]string{"docs/internals/formats/wal.md": ""}, []string{"TestManual"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

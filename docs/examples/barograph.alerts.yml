@@ -1,5 +1,5 @@
 # Alerts on Barograph itself. Each node stores its own metrics under the job barograph, including the problems of the
-# whole cluster. docs/operating.md explains the problem IDs, and lists the failures that only BarographWatchdog or an
+# whole cluster. docs/reference/problems.md explains the problem IDs, and lists the failures that only BarographWatchdog or an
 # external scraper can detect.
 groups:
   - name: barograph.problems.alerts

@@ -1,4 +1,4 @@
-# Values for the chart kube-prometheus-stack that replace its Prometheus with a Barograph cluster. See docs/kubernetes.md.
+# Values for the chart kube-prometheus-stack that replace its Prometheus with a Barograph cluster. See docs/operations/kubernetes.md.
 # Helm does not merge lists. If you have configMaps, secrets, additionalArgs, containers or extraManifests, copy their entries into this file.
 prometheus:
   podDisruptionBudget:

@@ -10,7 +10,7 @@ import (
 	"github.com/barograph-db/barograph/storage/base/fields"
 )
 
-// docs/formats/dedup.md defines the encoding of commands, answers and snapshots.
+// docs/internals/formats/dedup.md defines the encoding of commands, answers and snapshots.
 const (
 	version = 1
 

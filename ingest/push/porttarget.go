@@ -20,7 +20,7 @@ import (
 // targetKey is the key of the saved target among the lists of groups. No push can name it, since its label is reserved.
 const targetKey groups.Group = "\x0a__target__\x00"
 
-// Labels of the saved target that are not labels of its series. docs/formats/push.md describes them.
+// Labels of the saved target that are not labels of its series. docs/internals/formats/push.md describes them.
 const (
 	jobNameLabel           = "__job_name__"
 	nativeHistogramsLabel  = "__scrape_native_histograms__"

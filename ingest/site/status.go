@@ -34,7 +34,7 @@ type request struct {
 	DeletedAfter *uint64 `json:"deletedAfter,omitempty"`
 }
 
-// Status is what a site says about itself. docs/formats/follow.md describes it.
+// Status is what a site says about itself. docs/internals/formats/follow.md describes it.
 type Status struct {
 	// ID is that of the cluster. It is empty for a primary whose status a proxy blocks, of which nothing else is known.
 	ID     string `json:"id"`

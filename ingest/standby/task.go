@@ -6,7 +6,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/feed"
 )
 
-// taskMethod takes a task and returns its result, both in JSON. See docs/formats/follow-tasks.md.
+// taskMethod takes a task and returns its result, both in JSON. See docs/internals/formats/follow-tasks.md.
 const taskMethod = "follow.task"
 
 type taskKind string

@@ -54,5 +54,5 @@
 //
 // # Messages
 //
-// A request is the body of a POST, and carries the messages of package wire. docs/formats/regions.md has the format.
+// A request is the body of a POST, and carries the messages of package wire. docs/internals/formats/regions.md has the format.
 package regions

@@ -137,7 +137,7 @@ type header struct {
 	commits uint64 // the number of commands that are known to have been applied
 }
 
-// encode returns the table with a header. docs/formats/usage.md has the layout.
+// encode returns the table with a header. docs/internals/formats/usage.md has the layout.
 func (t *table) encode(h header) []byte {
 	b := binary.AppendVarint(append(make([]byte, 0, t.bytes+entryBytes), version), h.since)
 	b = binary.AppendUvarint(b, h.commits)

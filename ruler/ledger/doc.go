@@ -42,7 +42,7 @@
 //
 // # Encoding
 //
-// Commands, results and snapshots are JSON with a version; docs/formats/ledger.md shows them. Numbers that JSON lacks, such
+// Commands, results and snapshots are JSON with a version; docs/internals/formats/ledger.md shows them. Numbers that JSON lacks, such
 // as NaN, are strings.
 //
 // A node that reads an unknown version shuts down, because its ledger would diverge from the others'. So each command has

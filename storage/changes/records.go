@@ -9,7 +9,7 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// The records of a Journal in the WAL; see docs/formats/changes.md.
+// The records of a Journal in the WAL; see docs/internals/formats/changes.md.
 const (
 	snapshotMagic   = "BCHG"
 	snapshotVersion = 1

@@ -10,7 +10,7 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// The format in which release 0.4.0 has kept its writes across a clean restart; see docs/formats/remote-write.md.
+// The format in which release 0.4.0 has kept its writes across a clean restart; see docs/internals/formats/remote-write.md.
 const (
 	savedVersion = 1
 	savedHeader  = 1 + 8 + 8

@@ -154,7 +154,7 @@ const (
 var errCorrections = errors.New("malformed corrections")
 
 // Encode encodes corrections until the result has reached maxBytes, and returns how many it has. The format is described in
-// docs/formats/merge.md.
+// docs/internals/formats/merge.md.
 func (cs Corrections) Encode(maxBytes int) (b []byte, n int, err error) {
 	b = []byte{correctionsVersion}
 	previous := int64(0)

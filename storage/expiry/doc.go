@@ -7,5 +7,5 @@
 //
 // The samples of a series before its cutoff have expired. Cutoffs are at midnight (UTC), so they never cut a window.
 //
-// Values are immutable, and their JSON is stored: see docs/formats/retention.md.
+// Values are immutable, and their JSON is stored: see docs/internals/formats/retention.md.
 package expiry

@@ -8,7 +8,7 @@
 //	                 └──> CLUSTER/data/DAY/TIME-HASH.bundle    package bundle: series with their chunks
 //
 // CLUSTER is the ID of the cluster that wrote the backup, TIME when the object was written, and HASH the beginning of its
-// SHA-256. NUMBER orders the manifests, and PARENT is the HASH of the previous one. docs/formats/backup.md describes the documents.
+// SHA-256. NUMBER orders the manifests, and PARENT is the HASH of the previous one. docs/internals/formats/backup.md describes the documents.
 //
 // # Invariants
 //

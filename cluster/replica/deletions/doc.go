@@ -45,7 +45,7 @@
 //
 // # Encoding
 //
-// Commands, results and snapshots are JSON with a version; docs/formats/deletions.md shows them.
+// Commands, results and snapshots are JSON with a version; docs/internals/formats/deletions.md shows them.
 //
 // All methods but Run may be called concurrently. The list that Pending returns is never changed.
 package deletions

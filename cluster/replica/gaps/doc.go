@@ -77,7 +77,7 @@
 // When a suspended process continues, it first reads heartbeats that were received before. They confirm nothing.
 //
 // doubts.json in the data directory has the time of each node's last confirmation, so that a node knows after a restart for how
-// long it was away. It is replaced every minute, and whenever a gap would be forgotten otherwise. docs/formats/doubts.md
+// long it was away. It is replaced every minute, and whenever a gap would be forgotten otherwise. docs/internals/formats/doubts.md
 // describes it. Without the file, the gap begins at the earliest time there is, until all writers have confirmed.
 //
 // # Use

@@ -23,6 +23,6 @@
 // what they have noticed by gossip. Queries for earlier times warn until an operator acknowledges the loss, or the retention has
 // passed it.
 //
-// None of this is in Raft, so it works without a quorum and before an upgrade is finalized. docs/formats/horizon.md describes
+// None of this is in Raft, so it works without a quorum and before an upgrade is finalized. docs/internals/formats/horizon.md describes
 // the file and the gossip entry. All methods may be called concurrently.
 package horizon

@@ -55,7 +55,7 @@
 //
 // # Files and messages
 //
-// repair.json in the data directory has the gaps of this node and the times of comparisons. docs/formats/repair.md
+// repair.json in the data directory has the gaps of this node and the times of comparisons. docs/internals/formats/repair.md
 // describes it, and the messages of the methods repair.digest, repair.check, repair.lost and repair.repaired.
 //
 // Run may only be called once. All other methods may be called concurrently.

@@ -20,5 +20,5 @@
 // the same decision at the next start. While a snapshot is due but can't be taken, the node drops no shard, and copies none: its
 // old samples would be served with the new replica, although it may have missed their deletion.
 //
-// docs/formats/rescue.md describes the files. All methods but Run may be called concurrently.
+// docs/internals/formats/rescue.md describes the files. All methods but Run may be called concurrently.
 package rescue

@@ -11,7 +11,7 @@ import (
 	"github.com/barograph-db/barograph/storage/base/yamlfile"
 )
 
-// Follow is barograph.follow. docs/sites/regions.md explains it.
+// Follow is barograph.follow. docs/operations/sites/regions.md explains it.
 type Follow struct {
 	URLs       []string                    `yaml:"urls"`
 	Every      string                      `yaml:"every"`

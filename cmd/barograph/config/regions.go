@@ -22,7 +22,7 @@ import (
 // defaultRegion is the name of a region without --cluster.region.
 const defaultRegion = "default"
 
-// Region is an entry of barograph.regions. docs/sites/regions.md explains it.
+// Region is an entry of barograph.regions. docs/operations/sites/regions.md explains it.
 type Region struct {
 	Name       string                      `yaml:"name"`
 	URLs       []string                    `yaml:"urls"`

@@ -125,7 +125,7 @@ scrape_configs: [{job_name: target, static_configs: [{targets: [%q]}]}]
 	require.Len(t, now(t, newAPI(t, as("shop", east)), "moved_bucket"), 1)
 }
 
-// The commands in docs/security.md take an open node to three users, and make certificates with which a cluster forms.
+// The commands in docs/operations/security.md take an open node to three users, and make certificates with which a cluster forms.
 func TestSecurityManual(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
@@ -134,14 +134,14 @@ func TestSecurityManual(t *testing.T) {
 	if !ownLocalhost(t) {
 		return
 	}
-	p := openPage(t, "security.md")
+	p := openPage(t, "operations/security.md")
 	config := filepath.Join(p.dir, "prometheus.yml")
 	require.NoError(t, os.WriteFile(config, nil, 0o600))
 	node := p.serve("barograph serve", "http://localhost:11013/-/ready")
 	eventually(t, time.Minute, "the open node has its own metrics", func() bool { return len(now(t, newAPI(t, "localhost:11013"), "up")) > 0 })
 	p.run("barograph token new")
 
-	text, err := os.ReadFile("../../../docs/security.md")
+	text, err := os.ReadFile("../../../docs/operations/security.md")
 	require.NoError(t, err)
 	examples := regexp.MustCompile("(?s)```yaml\n(barograph:.*?)```").FindAllSubmatch(text, -1)
 	for _, example := range slices.Backward(examples) { // The first one remains.

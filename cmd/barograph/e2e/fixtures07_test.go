@@ -68,7 +68,7 @@ func (r *region) requireFormatsOf07() {
 		require.FileExists(r.t, filepath.Join(dir, "membership"))
 	}
 
-	// Each feature adds its number to the format, as docs/formats/keys.md says.
+	// Each feature adds its number to the format, as docs/internals/formats/keys.md says.
 	const firstFormat, withBands = 2, 64
 	match := regexp.MustCompile(`(?m)^format (\d+),`).FindStringSubmatch(r.dump(dir))
 	require.NotNil(r.t, match)

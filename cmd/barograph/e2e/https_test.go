@@ -49,7 +49,7 @@ type securedNode struct {
 	cluster, https trusttest.Files
 }
 
-// The steps are those of docs/security.md, with a slip in each.
+// The steps are those of docs/operations/security.md, with a slip in each.
 func TestTLSOnEveryPortUnderLoadFromPrometheus(t *testing.T) {
 	testenv.Long(t)
 	beside(t)

@@ -35,7 +35,7 @@ func (r *running) ok(method, path, body string, header ...string) string {
 // countingConfig is testConfig for a node that began to count queries a day ago.
 func countingConfig(t *testing.T, text string) Config {
 	t.Helper()
-	const version, commits, scopes = 1, 0, 0 // See docs/formats/usage.md.
+	const version, commits, scopes = 1, 0, 0 // See docs/internals/formats/usage.md.
 	command := append(binary.AppendVarint([]byte{version}, time.Now().Add(-24*time.Hour).Unix()), commits, scopes)
 
 	cfg := testConfig(t, text)

@@ -5,9 +5,9 @@ info:
   summary: The HTTP API of a node.
   description: |
     Prometheus' HTTP API, the ways to write, the rule API, and the cluster. Everything is served under `/prometheus` too.
-    The page `docs/http-api.md` of the repository explains more.
+    The page `docs/reference/http-api.md` of the repository explains more.
 
-    With `barograph.access`, each operation needs the role that `docs/access-routes.md` lists. Missing or wrong credentials get 401,
+    With `barograph.access`, each operation needs the role that `docs/reference/access-routes.md` lists. Missing or wrong credentials get 401,
     and a user without the role gets 403. If a tenant label is configured, the header `X-Scope-OrgID` chooses the tenant.
     Requests that only read may name several, as in `a|b`.
   license: {name: Apache-2.0, identifier: Apache-2.0}
@@ -460,7 +460,7 @@ paths:
       tags: [write]
       operationId: importCatalog
       summary: Adds the rule groups, pushed groups and metadata of a backup or snapshot that the cluster lacks.
-      description: '`barograph restore` and `barograph import` call it after the samples. docs/formats/catalog.md defines the body.'
+      description: '`barograph restore` and `barograph import` call it after the samples. docs/internals/formats/catalog.md defines the body.'
       parameters:
       - {name: Content-Encoding, in: header, description: Without it the body is not compressed., schema: {enum: [gzip, zstd]}}
       requestBody:
@@ -660,7 +660,7 @@ paths:
           application/json: {schema: {type: object}}
       responses:
         '200':
-          description: The status of the site, as docs/formats/follow.md describes it.
+          description: The status of the site, as docs/internals/formats/follow.md describes it.
           content:
             application/json: {schema: {type: object, patternProperties: {'.': {}}}}
         default: {$ref: '#/components/responses/TextError'}

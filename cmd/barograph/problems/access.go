@@ -137,7 +137,7 @@ func (l *list) access() {
 		l.add(Problem{
 			ID:   accessWithoutTLS,
 			Text: "Access control is on, but connections between nodes do not use TLS. Anyone who can connect to --cluster.rpc-address can read and write all series without credentials.",
-			Mend: "Restart the nodes with --cluster.key-file, as described in docs/security.md. " +
+			Mend: "Restart the nodes with --cluster.key-file, as described in docs/operations/security.md. " +
 				"If a firewall protects these ports, add access-without-tls to barograph.problems.mute.",
 		})
 	}

@@ -243,7 +243,7 @@ var describers = map[string]func(l *list, n *cluster.NodeStatus, s Condition) Pr
 		id, message, _ := strings.Cut(s.Text, "\n")
 		return Problem{
 			about: id, Text: fmt.Sprintf("%s rejects samples: %s.", n.Name, message),
-			Mend: fmt.Sprintf("The senders log the error response, which names the series. docs/errors.md explains %s.", id),
+			Mend: fmt.Sprintf("The senders log the error response, which names the series. docs/reference/errors.md explains %s.", id),
 		}
 	},
 	"queries-refused": func(_ *list, n *cluster.NodeStatus, s Condition) Problem { // Text: the configuration key

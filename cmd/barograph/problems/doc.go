@@ -5,7 +5,7 @@
 //	                    members, shards, clocks ─────────────────────^
 //
 // List is a pure function of plain values. Each kind of problem has an ID that stays the same from version to version, and is
-// described in docs/operating.md. A node publishes the problems that only it can detect as health conditions (detect.go). The
+// described in docs/reference/problems.md. A node publishes the problems that only it can detect as health conditions (detect.go). The
 // node that is asked turns conditions into sentences, so that all sentences in a list come from one version. It also applies
 // its own barograph.problems.mute.
 //

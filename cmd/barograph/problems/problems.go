@@ -131,7 +131,7 @@ const (
 	later = time.Minute
 )
 
-// kinds has all kinds of problems, the most severe first, in the order of docs/operating.md.
+// kinds has all kinds of problems, the most severe first, in the order of docs/reference/problems.md.
 var kinds = []kind{
 	{"writes-fail", Critical, 0, 0},
 	{"queries-fail", Critical, 0, 0},

@@ -205,7 +205,7 @@ func TestKinds(t *testing.T) {
 			require.Equal(t, p.Command != "", strings.HasSuffix(p.Mend, ":"), id)
 		}
 	}
-	manual, err := os.ReadFile("../../../docs/operating.md")
+	manual, err := os.ReadFile("../../../docs/reference/problems.md")
 	require.NoError(t, err)
 	var documented, all []string
 	for _, m := range regexp.MustCompile("(?m)^\\| <a id=\"([a-z-]+)\"></a>`([a-z-]+)` \\| (critical|warning|info) \\|").FindAllStringSubmatch(string(manual), -1) {
@@ -216,7 +216,7 @@ func TestKinds(t *testing.T) {
 	for _, k := range kinds {
 		all = append(all, k.id+" "+string(k.severity))
 	}
-	require.Equal(t, all, documented, "the table in docs/operating.md")
+	require.Equal(t, all, documented, "the table in docs/reference/problems.md")
 }
 
 // A shell turns a quoted name back into the name.

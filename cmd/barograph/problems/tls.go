@@ -179,14 +179,14 @@ func describeWebConfigRefused(_ *list, n *cluster.NodeStatus, s Condition) Probl
 func describeWebConfigPending(_ *list, n *cluster.NodeStatus, s Condition) Problem {
 	return Problem{
 		Text: fmt.Sprintf("The web configuration of %s has changed, but it takes a restart to %s.", n.Name, s.Text),
-		Mend: "Restart the node, or undo the change. docs/security.md shows how to turn TLS on without losing samples.",
+		Mend: "Restart the node, or undo the change. docs/operations/security.md shows how to turn TLS on without losing samples.",
 	}
 }
 
 func describePlainHTTPRefused(_ *list, n *cluster.NodeStatus, s Condition) Problem {
 	return Problem{
 		Text: fmt.Sprintf("%s serves HTTPS, but gets plain HTTP requests from %s. It answers 503, so senders retry until their buffers are full.", n.Name, s.Text),
-		Mend: "Change the client's URL to https. Prometheus discards its backlog if you do that now, so first read docs/security.md.",
+		Mend: "Change the client's URL to https. Prometheus discards its backlog if you do that now, so first read docs/operations/security.md.",
 	}
 }
 

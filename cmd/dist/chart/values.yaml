@@ -38,7 +38,7 @@ zones:
   skipVersionCheck: false
 
 persistence:
-  # An upgrade alone cannot change this; see "Expand the volumes" in docs/kubernetes.md.
+  # An upgrade alone cannot change this; see "Expand the volumes" in docs/operations/kubernetes.md.
   size: 100Gi
   # Default: the default storage class.
   storageClass: ""

@@ -63,7 +63,7 @@ var nodeBoard = board{
 		}},
 		{"Writes", []panel{
 			{title: "Ingest rate", unit: "cps", queries: one(`sum by (kind) (rate(barograph_ingest_written_total{SEL}[$__rate_interval]))`, "{{kind}}")},
-			{title: "Rejected samples", help: "docs/errors.md explains each reason.", nonzero: true, empty: "No rejections", unit: "cps", queries: one(`sum by (reason) (rate(barograph_ingest_rejected_samples_total{SEL}[$__rate_interval]))`, "{{reason}}")},
+			{title: "Rejected samples", help: "docs/reference/errors.md explains each reason.", nonzero: true, empty: "No rejections", unit: "cps", queries: one(`sum by (reason) (rate(barograph_ingest_rejected_samples_total{SEL}[$__rate_interval]))`, "{{reason}}")},
 			{title: "Write requests", unit: "reqps", queries: one(`sum by (protocol, code) (rate(barograph_ingest_requests_total{SEL}[$__rate_interval]))`, "{{protocol}} {{code}}")},
 			{title: "Write latency", unit: "s", queries: []query{
 				{`histogram_quantile(0.99, sum by (le, protocol) (rate(barograph_ingest_request_duration_seconds_bucket{SEL}[$__rate_interval])))`, "{{protocol}} p99"},

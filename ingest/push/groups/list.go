@@ -28,7 +28,7 @@ type Lists interface {
 // ErrFull is what Put returns when there is no room for another list.
 var ErrFull = errors.New("there are too many lists of pushed series")
 
-// The version is the first byte of a list; docs/formats/push.md draws the rest. A list has the lowest one that can hold it.
+// The version is the first byte of a list; docs/internals/formats/push.md draws the rest. A list has the lowest one that can hold it.
 const (
 	listVersion       = 1
 	scopedListVersion = 2

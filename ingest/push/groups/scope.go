@@ -32,7 +32,7 @@ func (g Group) Within(s *scope.Scope) (Group, error) {
 	return ofPairs(own), nil
 }
 
-// EncodeScope encodes a scope as docs/formats/push.md describes. The result is empty for nil.
+// EncodeScope encodes a scope as docs/internals/formats/push.md describes. The result is empty for nil.
 func EncodeScope(s *scope.Scope) []byte {
 	if s == nil {
 		return nil

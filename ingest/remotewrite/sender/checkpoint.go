@@ -23,7 +23,7 @@ const (
 	maxGap   = minute
 )
 
-// checkpoint is what the leader commits with the cursor; see docs/formats/follow.md. All times are in milliseconds.
+// checkpoint is what the leader commits with the cursor; see docs/internals/formats/follow.md. All times are in milliseconds.
 type checkpoint struct {
 	// Stamps identify the moment At in the logs of writes.
 	Stamps feed.Stamps `json:"stamps"`

@@ -9,7 +9,7 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// The format of a page; see docs/formats/remote-write.md.
+// The format of a page; see docs/internals/formats/remote-write.md.
 const (
 	pageVersion = 1
 	// The bounds for the size of an encoded position.

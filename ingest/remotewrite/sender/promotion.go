@@ -31,7 +31,7 @@ type Promotion struct {
 	Handover func() json.RawMessage
 }
 
-// unsent is what a primary still has to send; see docs/formats/remote-write.md.
+// unsent is what a primary still has to send; see docs/internals/formats/remote-write.md.
 type unsent struct {
 	Version int `json:"version"`
 	// Known and Recent are those of the checkpoint.

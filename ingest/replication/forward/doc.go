@@ -52,7 +52,7 @@
 // A large batch is forwarded in rounds of about roundBytes, one after the other. A coordinator checks the decompressed
 // size of a request against MaxMessage, and charges it to its limit on the memory of writes in progress, before it decompresses
 // anything. It never waits for that memory, because two nodes that forward to each other could then wait forever. It refuses
-// the request, which goes to the next replica. docs/formats/forward.md describes the messages.
+// the request, which goes to the next replica. docs/internals/formats/forward.md describes the messages.
 //
 // All methods are safe for concurrent use.
 package forward

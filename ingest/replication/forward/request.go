@@ -12,7 +12,7 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// version of responses and uncompressed requests; docs/formats/forward.md describes them.
+// version of responses and uncompressed requests; docs/internals/formats/forward.md describes them.
 const version = 1
 
 // Minimum sizes of a run and of a float sample in a request, in bytes.

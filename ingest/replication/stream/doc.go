@@ -58,7 +58,7 @@
 //
 // # Messages
 //
-// docs/formats/stream.md defines the bytes. Acks may come in any order. A message that can't be decoded breaks the stream.
+// docs/internals/formats/stream.md defines the bytes. Acks may come in any order. A message that can't be decoded breaks the stream.
 //
 // Float samples have two formats, and each message says which one it uses.
 //

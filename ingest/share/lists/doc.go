@@ -9,5 +9,5 @@
 // series plus the labels that all of them share: about 1 KB for 100 series. Their total is limited, since each node has
 // them in memory and in Raft's snapshots.
 //
-// All methods are safe for concurrent use. docs/formats/push.md defines the encoding.
+// All methods are safe for concurrent use. docs/internals/formats/push.md defines the encoding.
 package lists

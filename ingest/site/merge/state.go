@@ -29,7 +29,7 @@ type State struct {
 	}
 }
 
-// snapshot and command are described in docs/formats/merge.md.
+// snapshot and command are described in docs/internals/formats/merge.md.
 type snapshot struct {
 	Version     int               `json:"version"`
 	Revision    uint64            `json:"revision"`

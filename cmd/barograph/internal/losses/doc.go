@@ -27,5 +27,5 @@
 //
 // Latest keeps their time, for the warnings of a standalone node, and for a standby, which then compares its history.
 //
-// docs/formats/losses.md describes the files and the messages. All methods but Run may be called concurrently.
+// docs/internals/formats/losses.md describes the files and the messages. All methods but Run may be called concurrently.
 package losses

@@ -17,7 +17,7 @@
 //
 // The wait counts the time that the node runs, on the monotonic clock. So a crash or a wrong date can only make it longer.
 //
-// Nothing here is replicated, and release 0.4.0 ignores the files. docs/formats/settings.md describes them.
+// Nothing here is replicated, and release 0.4.0 ignores the files. docs/internals/formats/settings.md describes them.
 //
 // A node calls New, Configure, Open, Announce, Join, Run and Close in this order. Configure and the methods that read may be
 // called at any time.

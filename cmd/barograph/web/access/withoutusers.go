@@ -48,7 +48,7 @@ const (
 	// OpenOnPurpose is the advice for a node that should have users, and whose file lacks them.
 	OpenOnPurpose = "set barograph.access.enabled to false, as in `access: {enabled: false}`, to open the node on purpose"
 	// AdmitClients is the advice for a node that serves only its own machine.
-	AdmitClients = "Give the clients tokens and add their users to barograph.access, as docs/security.md describes. " +
+	AdmitClients = "Give the clients tokens and add their users to barograph.access, as docs/operations/security.md describes. " +
 		"To open the node to everybody who can reach it instead, start it with --web.open-access, or set barograph.access.enabled to false."
 	// UsersMissing explains why a node with the audience Nobody refuses a request.
 	UsersMissing = "This node or its cluster has had users, but its configuration has no barograph.access, so it serves only health checks. " +

@@ -3,14 +3,14 @@
 {{- $generated := include "barograph.generated" . | fromJsonArray }}
 
 {{- if and (or $generated (not $access) (not $trust)) (not (include "barograph.canLookUp" .)) }}
-{{- fail "the chart cannot keep generated Secrets without access to the cluster, as in helm template and Argo CD; name existing ones in access.secretName and trust.secretName, as \"With Argo CD or without Helm\" in docs/kubernetes.md describes. To keep a cluster of 0.8.0 running as it is, set access.mode=open unless it has users, and trust.mode=network unless it has clusterTLS" }}
+{{- fail "the chart cannot keep generated Secrets without access to the cluster, as in helm template and Argo CD; name existing ones in access.secretName and trust.secretName, as \"With Argo CD or without Helm\" in docs/operations/kubernetes.md describes. To keep a cluster of 0.8.0 running as it is, set access.mode=open unless it has users, and trust.mode=network unless it has clusterTLS" }}
 {{- end }}
 
 {{- $choices := list }}
 {{- if not $access }}{{ $choices = append $choices "access.mode=open keeps serving every client without credentials, and access.mode=tokens requires tokens" }}{{ end }}
 {{- if not $trust }}{{ $choices = append $choices "trust.mode=network keeps trusting every host that can reach the ports between nodes, and trust.mode=key requires a cluster key, for which all pods must restart at once" }}{{ end }}
 {{- with $choices }}
-{{- fail (printf "choose how this release is secured: %s. See \"Upgrade from 0.8.0\" in docs/kubernetes.md" (join "; " .)) }}
+{{- fail (printf "choose how this release is secured: %s. See \"Upgrade from 0.8.0\" in docs/operations/kubernetes.md" (join "; " .)) }}
 {{- end }}
 
 {{- /* Only the mode open may leave the nodes without users, so neither an ingress nor a service publishes them by accident. */}}
@@ -38,7 +38,7 @@ or uninstallation changes it.
 {{- $name := include (printf "barograph.%sSecret" $kind) $ }}
 {{- if not (lookup "v1" "Secret" $.Release.Namespace $name) }}
 {{- if has $kind (include "barograph.generatedBefore" $ | fromJsonArray) }}
-{{- fail (printf "the Secret %s is missing, and the nodes use it; restore it, or create a new one as \"With Argo CD or without Helm\" in docs/kubernetes.md describes" $name) }}
+{{- fail (printf "the Secret %s is missing, and the nodes use it; restore it, or create a new one as \"With Argo CD or without Helm\" in docs/operations/kubernetes.md describes" $name) }}
 {{- end }}
 ---
 apiVersion: v1

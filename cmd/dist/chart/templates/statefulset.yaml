@@ -18,7 +18,7 @@
 {{- if ne (toString (.Values.checks).replicas) "false" }}
 {{- $running := dig "spec" "replicas" 0 (lookup "apps/v1" "StatefulSet" .Release.Namespace (include "barograph.name" .)) }}
 {{- if gt (sub $running .Values.replicas) 1 }}
-{{- fail (printf "going from %v to %v replicas would stop several nodes at once, and writes and queries would fail; drain and remove one at a time, as \"Scale\" in docs/kubernetes.md describes, or set checks.replicas=false if they are all drained" $running .Values.replicas) }}
+{{- fail (printf "going from %v to %v replicas would stop several nodes at once, and writes and queries would fail; drain and remove one at a time, as \"Scale\" in docs/operations/kubernetes.md describes, or set checks.replicas=false if they are all drained" $running .Values.replicas) }}
 {{- end }}
 {{- end }}
 {{- /* With --reuse-values, Helm leaves out the defaults that the installed chart lacked. Parentheses allow for a missing section. */}}

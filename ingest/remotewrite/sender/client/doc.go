@@ -13,7 +13,7 @@
 //	5xx, 408, network error, timeout  retried until the context ends
 //	429                               retried, unless retry_on_http_429 is false
 //	3xx                               307 and 308 are followed; anything else is retried
-//	other 4xx                         retried each minute, since they are not about the samples (docs/decisions/0030)
+//	other 4xx                         retried each minute, since they are not about the samples (docs/internals/decisions/0030)
 //
 // After 301, 302 or 303, an HTTP client continues with a GET without the body, and the 200 of a login page would pass for an
 // acknowledgement.
