@@ -20,7 +20,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/storage/base/fields"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/series"
@@ -34,12 +34,12 @@ func snapshotOf(cluster string, shards ...int) *Snapshot {
 }
 
 func example() *Catalog {
-	list := groups.List{Common: series.FromStrings("job", "backup"), Stay: []series.Fingerprint{1, 2}}.Append(nil)
+	list := grouping.List{Common: series.FromStrings("job", "backup"), Stay: []series.Fingerprint{1, 2}}.Append(nil)
 	return &Catalog{
 		Time:         exampleTime.UnixMilli(),
 		RuleGroups:   []RuleGroup{{Namespace: "team", Name: "a", Definition: "name: a\n"}, {Namespace: "team", Name: "b", Definition: "name: b\n"}},
-		PushedGroups: []PushedGroup{{string(groups.Of(map[string]string{"job": "backup"})), list}, {string(groups.Of(map[string]string{"job": "report"})), list}},
-		PushTarget:   groups.List{}.Append(nil),
+		PushedGroups: []PushedGroup{{string(grouping.Of(map[string]string{"job": "backup"})), list}, {string(grouping.Of(map[string]string{"job": "report"})), list}},
+		PushTarget:   grouping.List{}.Append(nil),
 		Metadata:     []frame.Metadata{{Metric: "a", Type: "gauge", Help: "Help.", Unit: "bytes"}, {Metric: "b"}},
 		Deletions: []Deletion{
 			{Number: 1, At: 5, Mint: math.MinInt64, Maxt: 4, Matchers: []series.KeptMatcher{{Type: labels.MatchRegexp, Name: "job", Value: "a.*"}}},

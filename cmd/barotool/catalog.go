@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/catalog"
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -41,8 +41,8 @@ func (d *dump) dumpCatalog(path string) error {
 		lines = append(lines, catalogLine{kind, g.String(), g.Definition})
 	}
 	for _, g := range c.PushedGroups {
-		name := groups.Group(g.Key).String()
-		l, err := groups.DecodeList(g.List)
+		name := grouping.Group(g.Key).String()
+		l, err := grouping.DecodeList(g.List)
 		if err != nil {
 			return d.printDamage(name, err)
 		}

@@ -14,7 +14,7 @@ import (
 	"github.com/prometheus/prometheus/promql/parser"
 
 	"github.com/barograph-db/barograph/cluster/catalog"
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/frame"
 )
@@ -61,12 +61,12 @@ func (d *dump) run() error {
 		return d.dumpDirectory()
 	case ext == ".wal" || ext == ".checkpoint":
 		return d.dumpWAL(d.path)
-	case filepath.Base(d.path) == groups.FileName:
+	case filepath.Base(d.path) == grouping.FileName:
 		return d.dumpGroups(d.path)
 	case filepath.Base(d.path) == catalog.FileName:
 		return d.dumpCatalog(d.path)
 	}
-	return fmt.Errorf("%s is not a directory, a .wal or .checkpoint file, %s or %s", d.path, groups.FileName, catalog.FileName)
+	return fmt.Errorf("%s is not a directory, a .wal or .checkpoint file, %s or %s", d.path, grouping.FileName, catalog.FileName)
 }
 
 // print writes a line: the text, or a JSON object with its type.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -44,15 +44,15 @@ func (d *dump) dumpGroups(path string) error {
 			failed = err
 		}
 	}
-	damaged, err := groups.ReadFile(d.fs, path, func(g groups.Group, list []byte) {
+	damaged, err := grouping.ReadFile(d.fs, path, func(g grouping.Group, list []byte) {
 		line := groupLine{Group: g.String(), Ended: len(list) == 0}
 		if !line.Ended {
-			l, err := groups.DecodeList(list)
+			l, err := grouping.DecodeList(list)
 			if err != nil {
 				keep(d.printDamage(line.Group, err))
 				return
 			}
-			s, err := groups.DecodeScope(l.Scope)
+			s, err := grouping.DecodeScope(l.Scope)
 			if err != nil {
 				keep(d.printDamage(line.Group, err))
 				return
@@ -61,7 +61,7 @@ func (d *dump) dumpGroups(path string) error {
 				line.Scope = s.String()
 			}
 			line.Labels, line.Series, line.Ending = l.Common.String(), fingerprints(l.Stay), fingerprints(l.Ends)
-			line.Shared = l.Turns != groups.NoTurns
+			line.Shared = l.Turns != grouping.NoTurns
 		}
 		keep(d.print("group", line))
 	})

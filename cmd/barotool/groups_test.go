@@ -9,17 +9,17 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
 func TestDumpOfGroups(t *testing.T) {
 	dir := t.TempDir()
-	path := filepath.Join(dir, groups.FileName)
-	f, _, err := groups.OpenFile(vfs.Default, dir)
+	path := filepath.Join(dir, grouping.FileName)
+	f, _, err := grouping.OpenFile(vfs.Default, dir)
 	require.NoError(t, err)
-	a, b := groups.Of(map[string]string{"job": "a"}), groups.Of(map[string]string{"job": "b"})
-	l := groups.List{Common: series.FromStrings("job", "a"), Stay: []series.Fingerprint{1, 2}, Ends: []series.Fingerprint{3}}
+	a, b := grouping.Of(map[string]string{"job": "a"}), grouping.Of(map[string]string{"job": "b"})
+	l := grouping.List{Common: series.FromStrings("job", "a"), Stay: []series.Fingerprint{1, 2}, Ends: []series.Fingerprint{3}}
 	require.NoError(t, f.Put(t.Context(), a, l.Append(nil)))
 	require.NoError(t, f.Put(t.Context(), b, nil))
 	require.NoError(t, f.Close())

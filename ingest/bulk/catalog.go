@@ -14,7 +14,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/catalog"
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/intake"
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/scope"
 )
@@ -121,7 +121,7 @@ func (im *CatalogImporter) Add(ctx context.Context, c *catalog.Catalog) (added c
 		return added, fmt.Errorf("add pushed groups: %w", err)
 	}
 	for i, o := range outcomes {
-		added.Count(&added.PushedGroups, "pushed group", groups.Group(c.PushedGroups[i].Key).String, o)
+		added.Count(&added.PushedGroups, "pushed group", grouping.Group(c.PushedGroups[i].Key).String, o)
 	}
 	if err := im.addAlerting(ctx, c.Alerting, &added); err != nil {
 		return added, fmt.Errorf("add silences and alerts: %w", err)

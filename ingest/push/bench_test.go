@@ -17,7 +17,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/intake"
 	"github.com/barograph-db/barograph/ingest/limit"
 	. "github.com/barograph-db/barograph/ingest/push"
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -43,7 +43,7 @@ func cpuTime() time.Duration {
 func benchGateway(b *testing.B) func(path string, text []byte) {
 	limits, err := limit.New(limit.Options{}, nil)
 	require.NoError(b, err)
-	file, _, err := groups.OpenFile(vfs.NewMem(), "")
+	file, _, err := grouping.OpenFile(vfs.NewMem(), "")
 	require.NoError(b, err)
 	b.Cleanup(func() { file.Close() })
 	g, err := New(Options{

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/peers"
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/ingest/push/internal/expose"
 	"github.com/barograph-db/barograph/storage/base/envelope"
 	"github.com/barograph-db/barograph/storage/scope"
@@ -125,9 +125,9 @@ func (b Browser) ServeSeries(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	limit, err := pageLimit(r, maxPageItems)
-	var key groups.Group
+	var key grouping.Group
 	if err == nil {
-		key, err = groups.Parse("/metrics/"+r.URL.Query().Get("path"), b.Gateway.settings.Load().UTF8Names)
+		key, err = grouping.Parse("/metrics/"+r.URL.Query().Get("path"), b.Gateway.settings.Load().UTF8Names)
 	}
 	if err != nil {
 		respondError(w, http.StatusBadRequest, "bad_data", err)
@@ -183,7 +183,7 @@ func respondError(w http.ResponseWriter, status int, errorType string, err error
 func (b Browser) gather(ctx context.Context, q browseRequest) (parts []browsed, err error) {
 	ctx, cancel := context.WithTimeout(ctx, browseTimeout)
 	defer cancel()
-	q.Scope = groups.EncodeScope(scope.Of(ctx))
+	q.Scope = grouping.EncodeScope(scope.Of(ctx))
 	own, err := b.Gateway.browse(ctx, q)
 	if errors.Is(err, errMemory) {
 		return nil, err
@@ -226,15 +226,15 @@ func (g *Gateway) browse(ctx context.Context, q browseRequest) (res browsed, err
 		return res, err
 	}
 	ctx, q.Limit = onBehalfOf(ctx, s), min(q.Limit, maxPageItems)
-	var keys []groups.Group
-	if key := groups.Group(q.Group); key == "" {
+	var keys []grouping.Group
+	if key := grouping.Group(q.Group); key == "" {
 		keys = g.keys(s)
 	} else if g.find(key) != nil && keyWithin(key, s) {
 		keys = append(keys, key)
 	}
 
 	type candidate struct {
-		key  groups.Group
+		key  grouping.Group
 		path string
 	}
 	const candidateBytes = 80
@@ -282,7 +282,7 @@ func (g *Gateway) browse(ctx context.Context, q browseRequest) (res browsed, err
 }
 
 // hasWords reports whether the labels of a group, written as a selector in lower case, contain all words.
-func hasWords(key groups.Group, words []string) bool {
+func hasWords(key grouping.Group, words []string) bool {
 	if len(words) == 0 {
 		return true
 	}

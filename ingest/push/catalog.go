@@ -16,7 +16,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/catalog"
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/exposition"
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/ingest/push/internal/check"
 	"github.com/barograph-db/barograph/ingest/push/internal/group"
 	"github.com/barograph-db/barograph/storage/base/backoff"
@@ -37,7 +37,7 @@ const (
 )
 
 // Export adds the pushed groups and the saved target to a catalog. It reads no samples.
-func Export(lists groups.Lists, c *catalog.Catalog) {
+func Export(lists grouping.Lists, c *catalog.Catalog) {
 	for key, list := range lists.All() {
 		if key == targetKey {
 			c.PushTarget = list
@@ -49,17 +49,17 @@ func Export(lists groups.Lists, c *catalog.Catalog) {
 
 // Mirror saves the pushed groups and the target of a catalog, and with prune removes all others. It is for a standby, which
 // has the samples of the groups and runs no Gateway. A list that fails does not keep the others from being saved.
-func Mirror(ctx context.Context, lists groups.Lists, c *catalog.Catalog, prune bool) error {
-	wanted := make(map[groups.Group][]byte, len(c.PushedGroups)+1)
+func Mirror(ctx context.Context, lists grouping.Lists, c *catalog.Catalog, prune bool) error {
+	wanted := make(map[grouping.Group][]byte, len(c.PushedGroups)+1)
 	for _, g := range c.PushedGroups {
-		wanted[groups.Group(g.Key)] = g.List
+		wanted[grouping.Group(g.Key)] = g.List
 	}
 	if len(c.PushTarget) > 0 {
 		wanted[targetKey] = c.PushTarget
 	}
 	var puts errgroup.Group
 	puts.SetLimit(concurrentPuts)
-	put := func(key groups.Group, list []byte) {
+	put := func(key grouping.Group, list []byte) {
 		puts.Go(func() error {
 			if err := ctx.Err(); err != nil {
 				return err
@@ -83,7 +83,7 @@ func Mirror(ctx context.Context, lists groups.Lists, c *catalog.Catalog, prune b
 
 // imported is a group of a catalog that is being imported.
 type imported struct {
-	Key  groups.Group
+	Key  grouping.Group
 	List []byte
 	*catalog.Outcome
 }
@@ -107,7 +107,7 @@ func (g *Gateway) Import(ctx context.Context, c *catalog.Catalog) ([]catalog.Out
 	outcomes := make([]catalog.Outcome, len(c.PushedGroups))
 	all := make([]imported, len(outcomes))
 	for i, one := range c.PushedGroups {
-		all[i] = imported{groups.Group(one.Key), one.List, &outcomes[i]}
+		all[i] = imported{grouping.Group(one.Key), one.List, &outcomes[i]}
 	}
 	ctx, release := g.accounted(ctx)
 	defer release()
@@ -147,12 +147,12 @@ func forPending(ctx context.Context, all []imported, limit int, do func(context.
 func (g *Gateway) admitImported(all []imported, sc *scope.Scope) {
 	s, size := g.settings.Load(), g.opts.Lists.Bytes()
 	own := g.count()
-	seen := make(map[groups.Group]bool, len(all))
+	seen := make(map[grouping.Group]bool, len(all))
 	for _, one := range all {
 		if one.Rejected = checkKey(one.Key, sc); one.Rejected != nil { // The user must not learn whether it exists.
 			continue
 		}
-		grown := size + len(one.Key) + len(one.List) + len(groups.EncodeScope(sc)) + 16
+		grown := size + len(one.Key) + len(one.List) + len(grouping.EncodeScope(sc)) + 16
 		switch err := g.checkImported(one); {
 		case seen[one.Key] || g.opts.Lists.Get(one.Key) != nil:
 			one.Skipped = true
@@ -187,10 +187,10 @@ func (g *Gateway) checkImported(one imported) error {
 		}
 		values[name] = value
 	}
-	if groups.Of(values) != one.Key || one.Key.Job() == "" {
+	if grouping.Of(values) != one.Key || one.Key.Job() == "" {
 		return ingest.Errorf(ingest.BadPushPath, "the labels are malformed, or name no job")
 	}
-	list, err := groups.DecodeList(one.List)
+	list, err := grouping.DecodeList(one.List)
 	if err != nil {
 		return err
 	}
@@ -204,11 +204,11 @@ func (g *Gateway) checkImported(one imported) error {
 // revive stores the last values of a group again, and replaces its list by that of the stored series. at is when the list was
 // current. With whole, a group that lacks series is rejected.
 func (g *Gateway) revive(ctx context.Context, one *imported, at int64, whole bool) error {
-	list, err := groups.DecodeList(one.List)
+	list, err := grouping.DecodeList(one.List)
 	if err != nil {
 		return err
 	}
-	saved := group.Saved{List: groups.List{Stay: list.Stay, Turns: list.Turns}, Scope: scope.Of(ctx)}
+	saved := group.Saved{List: grouping.List{Stay: list.Stay, Turns: list.Turns}, Scope: scope.Of(ctx)}
 	if saved.Scope == nil {
 		var size int64
 		if saved.Scope, size, one.Rejected = g.scopes.decodeNew(list.Scope); one.Rejected != nil {
@@ -273,7 +273,7 @@ func (g *Gateway) storeImported(ctx context.Context, one *imported, saved group.
 
 // lastValues returns the newest sample of each series that continues, looking back from at. It skips stale markers: the group
 // may have been deleted since then.
-func (g *Gateway) lastValues(ctx context.Context, l groups.List, at int64) (map[series.Fingerprint]group.Sample, error) {
+func (g *Gateway) lastValues(ctx context.Context, l grouping.List, at int64) (map[series.Fingerprint]group.Sample, error) {
 	found := make(map[series.Fingerprint]group.Sample, len(l.Stay))
 	for _, window := range windows {
 		maxt := g.now() + int64(g.every())

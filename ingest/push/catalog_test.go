@@ -12,7 +12,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/catalog"
 	. "github.com/barograph-db/barograph/ingest/push"
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 )
 
 // backUp returns the catalog, and after some time starts a gateway that has the samples but no groups.
@@ -38,7 +38,7 @@ func (w *world) outcomes(c *catalog.Catalog) map[string]string {
 		} else if o.Rejected != nil {
 			text = o.Rejected.Error()
 		}
-		texts[groups.Group(c.PushedGroups[i].Key).Job()] = text
+		texts[grouping.Group(c.PushedGroups[i].Key).Job()] = text
 	}
 	return texts
 }
@@ -109,9 +109,9 @@ func TestImportKeepsToTheLimits(t *testing.T) {
 
 		list := before.PushedGroups[0].List
 		before.PushedGroups = append(before.PushedGroups,
-			catalog.PushedGroup{Key: string(groups.Of(map[string]string{"job": "reserved", "__target__": ""})), List: list},
-			catalog.PushedGroup{Key: string(groups.Of(map[string]string{"job": "malformed"}) + "\xff"), List: list},
-			catalog.PushedGroup{Key: string(groups.Of(map[string]string{"job": "corrupt"})), List: list[:len(list)-1]},
+			catalog.PushedGroup{Key: string(grouping.Of(map[string]string{"job": "reserved", "__target__": ""})), List: list},
+			catalog.PushedGroup{Key: string(grouping.Of(map[string]string{"job": "malformed"}) + "\xff"), List: list},
+			catalog.PushedGroup{Key: string(grouping.Of(map[string]string{"job": "corrupt"})), List: list[:len(list)-1]},
 		)
 		got := w.outcomes(before)
 		for job, want := range map[string]string{
@@ -140,7 +140,7 @@ func TestImportOfAnIncompleteGroup(t *testing.T) {
 	inWorld(t, Settings{}, func(w *world) {
 		require.Equal(t, 200, w.push("PUT", backup, "a 1\nb 1\n"))
 		c := w.backUp(time.Hour)
-		delete(w.samples, fmt.Sprintf(`{__name__="b", %s`, groups.Group(c.PushedGroups[0].Key).String()[1:]))
+		delete(w.samples, fmt.Sprintf(`{__name__="b", %s`, grouping.Group(c.PushedGroups[0].Key).String()[1:]))
 		c.Snapshots = []*catalog.Snapshot{{ShardCount: 2, Shards: catalog.Shards{0}}}
 		require.Contains(t, w.outcomes(c)["backup"], "1 of its 4 series are missing")
 
@@ -153,11 +153,11 @@ func TestImportOfAnIncompleteGroup(t *testing.T) {
 }
 
 func TestMirror(t *testing.T) {
-	file, _, err := groups.OpenFile(vfs.NewMem(), "")
+	file, _, err := grouping.OpenFile(vfs.NewMem(), "")
 	require.NoError(t, err)
 	defer func() { require.NoError(t, file.Close()) }()
 	group := func(job, list string) catalog.PushedGroup {
-		return catalog.PushedGroup{Key: string(groups.Of(map[string]string{"job": job})), List: []byte(list)}
+		return catalog.PushedGroup{Key: string(grouping.Of(map[string]string{"job": job})), List: []byte(list)}
 	}
 	mirror := func(c *catalog.Catalog, prune bool) []byte {
 		require.NoError(t, Mirror(t.Context(), file, c, prune))

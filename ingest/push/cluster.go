@@ -12,7 +12,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cluster/rpc"
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/ingest/push/internal/expose"
 	"github.com/barograph-db/barograph/ingest/push/internal/forward"
 	"github.com/barograph-db/barograph/ingest/share"
@@ -57,7 +57,7 @@ func (c *Cluster) Configure(opts *Options) {
 }
 
 // Lists returns the replicated lists of series.
-func (c *Cluster) Lists() groups.Lists { return c.lists }
+func (c *Cluster) Lists() grouping.Lists { return c.lists }
 
 // Accept gives g this node's share of the groups, and returns the handler for the pushes of clients.
 func (c *Cluster) Accept(g *Gateway) http.Handler {
@@ -74,7 +74,7 @@ func (g *Gateway) groupHash(r *http.Request) (uint64, bool) {
 }
 
 // Transfer moves the groups that the node had while it was standalone to the cluster. It retries until ctx ends.
-func (c *Cluster) Transfer(ctx context.Context, file *groups.File) {
+func (c *Cluster) Transfer(ctx context.Context, file *grouping.File) {
 	for g, list := range file.All() {
 		for {
 			var err error
@@ -129,7 +129,7 @@ func (c *Cluster) fetchGroups(ctx context.Context, from placement.NodeID, listin
 		return nil, err
 	}
 	defer stream.Close()
-	if err := errors.Join(stream.Send(append([]byte{byte(listing)}, groups.EncodeScope(scope.Of(ctx))...)), stream.CloseSend()); err != nil {
+	if err := errors.Join(stream.Send(append([]byte{byte(listing)}, grouping.EncodeScope(scope.Of(ctx))...)), stream.CloseSend()); err != nil {
 		return nil, err
 	}
 	part := expose.NewSpool(taker(ctx))

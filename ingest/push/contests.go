@@ -8,7 +8,7 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/ingest/push/internal/check"
 	"github.com/barograph-db/barograph/ingest/push/internal/group"
 	"github.com/barograph-db/barograph/storage/scope"
@@ -39,14 +39,14 @@ func (g *Gateway) Overlaps() (n int, example string) {
 // series would otherwise alternate between their values. group.Overlaps does that for the groups of this node. Series that
 // relabeling has merged get the newest value instead.
 func (g *Gateway) settleContests(ctx context.Context, e *entry) error {
-	switch rivals := groups.NewRivals(g.opts.Lists, e.Key); {
+	switch rivals := grouping.NewRivals(g.opts.Lists, e.Key); {
 	case rivals == nil:
 		e.contests, e.contestsRevision = nil, 0
 	case rivals.Revision != e.contestsRevision:
 		e.contests, e.contestsRevision = e.Contests(rivals), rivals.Revision
 	}
 
-	remote := map[groups.Group]group.Contest{}
+	remote := map[grouping.Group]group.Contest{}
 	for other, contest := range e.contests {
 		if mine, _ := g.mine(other.Hash()); !mine {
 			contest.Series = slices.Clip(contest.Series) // AddTwins appends to it.
@@ -58,7 +58,7 @@ func (g *Gateway) settleContests(ctx context.Context, e *entry) error {
 	}
 
 	var example string
-	merged, pushed := g.merged(), map[groups.Group]int64{}
+	merged, pushed := g.merged(), map[grouping.Group]int64{}
 	all, mergedSeries := map[series.Fingerprint]bool{}, map[series.Fingerprint]bool{}
 	for other, contest := range remote {
 		isMerged := merged != nil && (merged.Merges(e.Key) || merged.Merges(other))
@@ -94,8 +94,8 @@ func (g *Gateway) reportContests(e *entry, report contestReport) {
 }
 
 // lastPush reads the time of the last accepted push to a group of another node. It returns 0 if that is not stored.
-func (g *Gateway) lastPush(ctx context.Context, key groups.Group) (pushed int64, _ error) {
-	list, _ := groups.DecodeList(g.opts.Lists.Get(key)) // A missing or damaged list has no series.
+func (g *Gateway) lastPush(ctx context.Context, key grouping.Group) (pushed int64, _ error) {
+	list, _ := grouping.DecodeList(g.opts.Lists.Get(key)) // A missing or damaged list has no series.
 	selector := labels.NewBuilder(list.Common.Labels(new(labels.ScratchBuilder))).Set(model.MetricNameLabel, check.PushTime).Labels()
 
 	now, every := g.now(), int64(g.every())

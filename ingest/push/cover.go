@@ -7,7 +7,7 @@ import (
 
 	"github.com/prometheus/common/model"
 
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/ingest/push/internal/check"
 	"github.com/barograph-db/barograph/ingest/push/internal/group"
 	"github.com/barograph-db/barograph/ingest/share/lists"
@@ -22,9 +22,9 @@ func (g *Gateway) readWithoutLoad(e *entry, r *request) (covers bool) {
 		return false
 	}
 	encoded := g.opts.Lists.Get(e.Key)
-	list, err := groups.DecodeList(encoded)
+	list, err := grouping.DecodeList(encoded)
 	userScope := scope.Of(r.ctx)
-	if err != nil || len(list.Ends) > 0 || list.Turns != groups.NoTurns || !bytes.Equal(list.Scope, groups.EncodeScope(userScope)) {
+	if err != nil || len(list.Ends) > 0 || list.Turns != grouping.NoTurns || !bytes.Equal(list.Scope, grouping.EncodeScope(userScope)) {
 		return false // The load handles a list that is missing or damaged.
 	}
 

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/ingest/push/internal/group"
 	"github.com/barograph-db/barograph/storage/scope"
 )
@@ -27,8 +27,8 @@ type entry struct {
 	busySince int64
 	// unreadableSince is when its values first failed to load. It is zero once they have loaded.
 	unreadableSince time.Time
-	// contests are its series in other groups, as of a groups.Rivals.Revision.
-	contests         map[groups.Group]group.Contest
+	// contests are its series in other groups, as of a grouping.Rivals.Revision.
+	contests         map[grouping.Group]group.Contest
 	contestsRevision uint64
 
 	created int64
@@ -63,14 +63,14 @@ func (g *Gateway) adopt() {
 	}
 }
 
-func (g *Gateway) find(key groups.Group) *entry {
+func (g *Gateway) find(key grouping.Group) *entry {
 	g.mu.RLock()
 	defer g.mu.RUnlock()
 	return g.mu.groups[key]
 }
 
 // findOrAdd returns a group, and adds it if it is missing. It returns nil if there would be more than maxGroups.
-func (g *Gateway) findOrAdd(key groups.Group, maxGroups int) *entry {
+func (g *Gateway) findOrAdd(key grouping.Group, maxGroups int) *entry {
 	if e := g.find(key); e != nil {
 		return e
 	}
@@ -83,7 +83,7 @@ func (g *Gateway) findOrAdd(key groups.Group, maxGroups int) *entry {
 		return e
 	}
 	e := &entry{Group: group.New(&g.groupOpts, key, g.view.Load(), saved), turn: make(turn, 1), epoch: epoch, created: g.now()}
-	if saved != nil && !groups.HasEnds(saved) {
+	if saved != nil && !grouping.HasEnds(saved) {
 		g.giveGrace(e)
 	}
 	g.mu.groups[key] = e
@@ -99,15 +99,15 @@ func (g *Gateway) count() int {
 }
 
 // keys returns the keys of the groups whose own series are in a scope, in no order.
-func (g *Gateway) keys(s *scope.Scope) []groups.Group {
+func (g *Gateway) keys(s *scope.Scope) []grouping.Group {
 	g.mu.RLock()
 	keys := slices.Collect(maps.Keys(g.mu.groups))
 	g.mu.RUnlock()
-	return slices.DeleteFunc(keys, func(key groups.Group) bool { return !keyWithin(key, s) })
+	return slices.DeleteFunc(keys, func(key grouping.Group) bool { return !keyWithin(key, s) })
 }
 
 // hold returns a loaded group that the caller must release, or nil if there is none.
-func (g *Gateway) hold(ctx context.Context, key groups.Group) (*entry, error) {
+func (g *Gateway) hold(ctx context.Context, key grouping.Group) (*entry, error) {
 	for {
 		e := g.find(key)
 		if e == nil {
@@ -136,7 +136,7 @@ func (g *Gateway) hold(ctx context.Context, key groups.Group) (*entry, error) {
 	}
 }
 
-func errWaited(key groups.Group, cause error) error {
+func errWaited(key grouping.Group, cause error) error {
 	return fmt.Errorf("wait for another push of %s: %w", key, cause)
 }
 

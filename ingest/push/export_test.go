@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"context"
 
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/ingest/push/internal/expose"
 	"github.com/barograph-db/barograph/ingest/push/internal/group"
 	"github.com/barograph-db/barograph/ingest/share/lists"
@@ -26,8 +26,8 @@ func (o Options) WithCatchUp(catchUp func(context.Context) error) Options {
 }
 
 // WithCommittedLists returns the options of a node whose changes are compared with these lists, as Raft does it.
-func (o Options) WithCommittedLists(committed groups.Lists) Options {
-	o.replace = func(ctx context.Context, g groups.Group, list []byte, old uint64) error {
+func (o Options) WithCommittedLists(committed grouping.Lists) Options {
+	o.replace = func(ctx context.Context, g grouping.Group, list []byte, old uint64) error {
 		if lists.Checksum(committed.Get(g)) != old {
 			return lists.ErrChanged
 		}

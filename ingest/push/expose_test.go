@@ -23,7 +23,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/intake"
 	"github.com/barograph-db/barograph/ingest/limit"
 	. "github.com/barograph-db/barograph/ingest/push"
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
@@ -192,7 +192,7 @@ func TestLargeListing(t *testing.T) {
 	testenv.NoRace(t)
 	const jobs, series, memory = 200, 500, 14 << 20
 	var account budget
-	file, _, err := groups.OpenFile(vfs.NewMem(), "")
+	file, _, err := grouping.OpenFile(vfs.NewMem(), "")
 	require.NoError(t, err)
 	defer file.Close()
 	limits, err := limit.New(limit.Options{}, nil)

@@ -9,7 +9,7 @@ import (
 	"github.com/prometheus/prometheus/model/relabel"
 
 	"github.com/barograph-db/barograph/ingest"
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/ingest/push/internal/group"
 	"github.com/barograph-db/barograph/ingest/relabeling"
 	"github.com/barograph-db/barograph/ingest/scrape/job"
@@ -40,7 +40,7 @@ type Gateway struct {
 
 	mu struct {
 		sync.RWMutex
-		groups map[groups.Group]*entry
+		groups map[grouping.Group]*entry
 		// contested are the groups that share series with groups of other nodes.
 		contested map[*entry]contestReport
 	}
@@ -63,7 +63,7 @@ func New(opts Options, s Settings) (*Gateway, error) {
 		Twins: g.twins,
 	}
 	g.scopes.limits, g.failures.turn = opts.RegexLimits, make(turn, 1)
-	g.mu.groups, g.mu.contested = map[groups.Group]*entry{}, map[*entry]contestReport{}
+	g.mu.groups, g.mu.contested = map[grouping.Group]*entry{}, map[*entry]contestReport{}
 	g.agenda.at, g.agenda.woken = map[*entry]int64{}, make(chan struct{}, 1)
 	g.metrics = newMetrics(opts.Registerer, g)
 	g.view.Store(group.NewView(nil))
@@ -125,7 +125,7 @@ func (g *Gateway) every() group.Schedule {
 }
 
 // timing returns the timing of a group at a time.
-func (g *Gateway) timing(key groups.Group, now int64) group.Timing {
+func (g *Gateway) timing(key grouping.Group, now int64) group.Timing {
 	return group.Timing{Now: now, Every: g.every(), TTL: g.settings.Load().ttl(key.Job())}
 }
 

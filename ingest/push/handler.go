@@ -14,7 +14,7 @@ import (
 
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/intake"
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/ingest/push/internal/check"
 	"github.com/barograph-db/barograph/ingest/push/internal/forward"
 	"github.com/barograph-db/barograph/ingest/push/internal/group"
@@ -27,7 +27,7 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	q := g.opts.Intake.BeginPriority("push", w, r)
 	defer q.End()
 	key, err := g.groupOf(r.URL.Path, scope.Of(r.Context()))
-	if errors.Is(err, groups.ErrPath) {
+	if errors.Is(err, grouping.ErrPath) {
 		q.Text(http.StatusNotFound, errors.Unwrap(err).Error())
 		return
 	}
@@ -59,7 +59,7 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // receive reads the body of a push, and submits it.
-func (g *Gateway) receive(q *intake.Request, r *http.Request, key groups.Group, req *request) {
+func (g *Gateway) receive(q *intake.Request, r *http.Request, key grouping.Group, req *request) {
 	p := group.NewPush()
 	defer p.Release()
 	p.Replaces, p.Arrived = r.Method == http.MethodPut, req.arrived
@@ -77,7 +77,7 @@ func (g *Gateway) receive(q *intake.Request, r *http.Request, key groups.Group, 
 }
 
 // scan does all for a push that needs no group.
-func (g *Gateway) scan(q *intake.Request, r *http.Request, key groups.Group, p *group.Push) (err error) {
+func (g *Gateway) scan(q *intake.Request, r *http.Request, key grouping.Group, p *group.Push) (err error) {
 	if p.Imported, err = parseImportedTimes(r.URL, p.Arrived); err != nil {
 		return &ingest.Error{Reason: ingest.BadPushPath, Err: err}
 	}

@@ -19,7 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	. "github.com/barograph-db/barograph/ingest/push"
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/storage/scope"
 	"github.com/barograph-db/barograph/storage/storagetest/golden"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
@@ -193,7 +193,7 @@ func history(t *testing.T, seed uint64, prepare func(*world)) string {
 			w.join(j.owner)
 		}
 
-		lists := map[groups.Group]string{}
+		lists := map[grouping.Group]string{}
 		for range steps {
 			prepare(w)
 			fmt.Fprintf(&log, "%g ", time.Since(w.begin).Seconds())
@@ -209,10 +209,10 @@ func history(t *testing.T, seed uint64, prepare func(*world)) string {
 }
 
 // printChangedLists prints the lists that differ from those before, and returns the current ones.
-func (w *world) printChangedLists(to *strings.Builder, before map[groups.Group]string) map[groups.Group]string {
-	now := map[groups.Group]string{}
+func (w *world) printChangedLists(to *strings.Builder, before map[grouping.Group]string) map[grouping.Group]string {
+	now := map[grouping.Group]string{}
 	for key, encoded := range w.file.All() {
-		list, err := groups.DecodeList(encoded)
+		list, err := grouping.DecodeList(encoded)
 		require.NoError(w.t, err)
 		now[key] = fmt.Sprintf("%s: %d stay, %d end, checksum %08x", list.Common, len(list.Stay), len(list.Ends), crc32.ChecksumIEEE(encoded))
 	}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/klauspost/compress/gzip"
 
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/ingest/push/internal/expose"
 	"github.com/barograph-db/barograph/ingest/push/internal/group"
 	"github.com/barograph-db/barograph/storage/base/envelope"
@@ -179,7 +179,7 @@ func (g *Gateway) eachSnapshot(ctx context.Context, listing Listing, add func(*g
 }
 
 // snapshot returns what a group has, or nil if it is gone, empty, or not in the scope of the context.
-func (g *Gateway) snapshot(ctx context.Context, key groups.Group, listing Listing) (*group.Snapshot, error) {
+func (g *Gateway) snapshot(ctx context.Context, key grouping.Group, listing Listing) (*group.Snapshot, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}

@@ -10,7 +10,7 @@ import (
 	dto "github.com/prometheus/client_model/go"
 	"github.com/prometheus/common/model"
 
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/ingest/push/internal/check"
 	"github.com/barograph-db/barograph/ingest/push/internal/group"
 	"github.com/barograph-db/barograph/ingest/share/lists"
@@ -77,7 +77,7 @@ func (g *Gateway) readSaved(ctx context.Context, e *entry, encoded []byte) (save
 	if encoded == nil {
 		return saved, nil
 	}
-	if saved.List, err = groups.DecodeList(encoded); err == nil {
+	if saved.List, err = grouping.DecodeList(encoded); err == nil {
 		saved.Scope, err = g.scopes.decode(saved.List.Scope)
 	}
 	if err != nil {
@@ -100,7 +100,7 @@ const partialReadDelay = time.Minute
 
 // readValues is look, but settles for an incomplete read if a complete one stays impossible, as while one replica is down and
 // another has lost samples. Otherwise the group would vanish from current queries without a warning, and its alerts would resolve.
-func (g *Gateway) readValues(ctx context.Context, e *entry, l groups.List) (map[series.Fingerprint]group.Sample, error) {
+func (g *Gateway) readValues(ctx context.Context, e *entry, l grouping.List) (map[series.Fingerprint]group.Sample, error) {
 	found, err := g.look(ctx, l)
 	if err == nil {
 		e.unreadableSince = time.Time{}
@@ -130,7 +130,7 @@ func (g *Gateway) readValues(ctx context.Context, e *entry, l groups.List) (map[
 }
 
 // look finds the newest samples of a list's series.
-func (g *Gateway) look(ctx context.Context, l groups.List) (map[series.Fingerprint]group.Sample, error) {
+func (g *Gateway) look(ctx context.Context, l grouping.List) (map[series.Fingerprint]group.Sample, error) {
 	all := len(l.Stay) + len(l.Ends)
 	wanted := make(map[series.Fingerprint]bool, all)
 	for _, some := range [][]series.Fingerprint{l.Stay, l.Ends} {

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/ingest/push/internal/group"
 	"github.com/barograph-db/barograph/storage/scope"
 	"github.com/barograph-db/barograph/storage/series"
@@ -13,12 +13,12 @@ import (
 // mergedIndex has the groups whose keys a view may change.
 type mergedIndex struct {
 	view   *group.View
-	groups *groups.Merged // nil if the view changes no keys
+	groups *grouping.Merged // nil if the view changes no keys
 }
 
 // merged returns the current index of the groups whose keys relabeling may change. It returns nil if there are none, and on a
 // standalone node, where group.Overlaps knows all groups.
-func (g *Gateway) merged() *groups.Merged {
+func (g *Gateway) merged() *grouping.Merged {
 	if !g.clustered() {
 		return nil
 	}
@@ -26,7 +26,7 @@ func (g *Gateway) merged() *groups.Merged {
 	if index == nil || index.view != view {
 		index = &mergedIndex{view: view}
 		if merges := view.Merges(*g.receiveRules.Load()); merges != nil {
-			index.groups = groups.NewMerged(g.opts.Lists, merges)
+			index.groups = grouping.NewMerged(g.opts.Lists, merges)
 		}
 		g.mergedIndex.Store(index)
 	}
@@ -37,19 +37,19 @@ func (g *Gateway) merged() *groups.Merged {
 }
 
 // twins implements group.Options.Twins.
-func (g *Gateway) twins(key groups.Group) group.Twins {
+func (g *Gateway) twins(key grouping.Group) group.Twins {
 	merged := g.merged()
 	if merged == nil {
 		return nil
 	}
-	isRemote := func(other groups.Group) bool {
+	isRemote := func(other grouping.Group) bool {
 		if other == key {
 			return false
 		}
 		mine, _ := g.mine(other.Hash())
 		return !mine
 	}
-	return func(fp series.Fingerprint) (groups.Group, bool) { return merged.Find(fp, isRemote) }
+	return func(fp series.Fingerprint) (grouping.Group, bool) { return merged.Find(fp, isRemote) }
 }
 
 // takeOver gives some series of a held group the values that groups of other nodes have stored, if a repeat is due.

@@ -16,7 +16,7 @@ import (
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/admission"
 	"github.com/barograph-db/barograph/ingest/intake"
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/ingest/push/internal/expose"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/series"
@@ -27,7 +27,7 @@ type Options struct {
 	Appender ingest.Appender
 	// Intake reads bodies; the clock is that of its limits.
 	Intake *intake.Intake
-	Lists  groups.Lists
+	Lists  grouping.Lists
 	// Gate admits the pushes that must be parsed in full. Nil: none waits.
 	Gate *admission.Gate
 	// Select calls each for all series of storage that have these labels and samples between the times, both inclusive, with the
@@ -51,9 +51,9 @@ type Options struct {
 	// Paused reports whether stored values are being corrected, during which no group is repeated or ended. Groups and lists
 	// are reloaded when the revision has changed. It may be nil.
 	Paused func() (paused bool, revision uint64)
-	// ListsTurns reports whether all nodes can read lists with groups.Turns. By default they can.
+	// ListsTurns reports whether all nodes can read lists with grouping.Turns. By default they can.
 	ListsTurns func() bool
-	// MarkPuts is set at an active site. See groups.MarksPut.
+	// MarkPuts is set at an active site. See grouping.MarksPut.
 	MarkPuts bool
 	// otherParts returns what writePart writes on the other nodes, compressed. By default there are none.
 	otherParts func(context.Context, Listing) ([]*expose.Spool, error)
@@ -66,7 +66,7 @@ type Options struct {
 	// catchUp waits until Lists has what other nodes have saved so far. It is nil on a standalone node.
 	catchUp func(context.Context) error
 	// replace is replicatedLists.replace. It is nil on a standalone node.
-	replace func(ctx context.Context, g groups.Group, list []byte, old uint64) error
+	replace func(ctx context.Context, g grouping.Group, list []byte, old uint64) error
 
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer

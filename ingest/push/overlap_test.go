@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	. "github.com/barograph-db/barograph/ingest/push"
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/ingest/scrape/job"
 )
 
@@ -90,7 +90,7 @@ func TestSeriesThatWasLeftOutMoves(t *testing.T) {
 // If the groups have different owners, only the one with the newer push repeats the series, and it outlasts the other.
 func TestASeriesInGroupsOfTwoNodes(t *testing.T) {
 	inWorld(t, Settings{Interval: 10 * time.Second}, func(w *world) {
-		wide := groups.Of(map[string]string{"job": "backup"}).Hash()
+		wide := grouping.Of(map[string]string{"job": "backup"}).Hash()
 		opts := w.options
 		opts.Registerer, opts.Mine = nil, func(hash uint64) (bool, bool) { return hash != wide, true }
 		w.options.Mine = func(hash uint64) (bool, bool) { return hash == wide, true }
@@ -225,11 +225,11 @@ func TestGroupsOverlapAfterRelabelling(t *testing.T) {
 
 // twoOwners restarts the gateway as one of two nodes, of which the second owns only one group. Both apply a target.
 func (w *world) twoOwners(ofSecond map[string]string, t *job.Target) (first, second *Gateway) {
-	w.options.Mine = func(hash uint64) (bool, bool) { return hash != groups.Of(ofSecond).Hash(), true }
+	w.options.Mine = func(hash uint64) (bool, bool) { return hash != grouping.Of(ofSecond).Hash(), true }
 	w.restart()
 	synctest.Wait() // The first runs before the test changes w.Gateway.
 	opts := w.options
-	opts.Registerer, opts.Mine = nil, func(hash uint64) (bool, bool) { return hash == groups.Of(ofSecond).Hash(), true }
+	opts.Registerer, opts.Mine = nil, func(hash uint64) (bool, bool) { return hash == grouping.Of(ofSecond).Hash(), true }
 	second, err := New(opts, w.settings)
 	require.NoError(w.t, err)
 	go func() { assert.NoError(w.t, second.Run(w.t.Context())) }()

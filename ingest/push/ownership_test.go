@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	. "github.com/barograph-db/barograph/ingest/push"
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 )
 
 // ownership is what a gateway is told about its groups in a cluster.
@@ -87,9 +87,9 @@ func TestDeleteBeforeAdoption(t *testing.T) {
 }
 
 // laggingLists are those of a node that has not received any list yet.
-type laggingLists struct{ groups.Lists }
+type laggingLists struct{ grouping.Lists }
 
-func (laggingLists) Get(groups.Group) []byte { return nil }
+func (laggingLists) Get(grouping.Group) []byte { return nil }
 
 func TestDeleteOnANodeThatLags(t *testing.T) {
 	inWorld(t, Settings{}, func(w *world) {
@@ -187,11 +187,11 @@ func TestPushWithoutAQuorumIsNotFollowedByOlderValues(t *testing.T) {
 
 // catchingUpLists are those of a node that receives the lists only when it asks for them.
 type catchingUpLists struct {
-	groups.Lists
+	grouping.Lists
 	caughtUp *atomic.Bool
 }
 
-func (l catchingUpLists) Get(key groups.Group) []byte {
+func (l catchingUpLists) Get(key grouping.Group) []byte {
 	if !l.caughtUp.Load() {
 		return nil
 	}
@@ -205,7 +205,7 @@ func TestListIsNotReplacedByANodeThatLags(t *testing.T) {
 			require.Equal(t, 200, w.push("PUT", backup, "a 1\n"))
 			w.stop()
 			var caughtUp atomic.Bool
-			w.wrapLists = func(l groups.Lists) groups.Lists {
+			w.wrapLists = func(l grouping.Lists) grouping.Lists {
 				w.options = w.options.WithCommittedLists(l)
 				return catchingUpLists{l, &caughtUp}
 			}
@@ -268,11 +268,11 @@ func TestBusyGroupIsReloaded(t *testing.T) {
 
 // followerLists are those of a follower, which sees its own changes only once it has caught up.
 type followerLists struct {
-	groups.Lists
-	seen *sync.Map // of groups.Group to []byte
+	grouping.Lists
+	seen *sync.Map // of grouping.Group to []byte
 }
 
-func (l followerLists) Get(key groups.Group) []byte {
+func (l followerLists) Get(key grouping.Group) []byte {
 	list, _ := l.seen.Load(key)
 	encoded, _ := list.([]byte)
 	return encoded
@@ -290,7 +290,7 @@ func TestFollowerTakesAPushRightAfterADeletion(t *testing.T) {
 	inWorld(t, Settings{Interval: 10 * time.Second}, func(w *world) {
 		w.stop()
 		lists := &followerLists{seen: new(sync.Map)}
-		w.wrapLists = func(l groups.Lists) groups.Lists {
+		w.wrapLists = func(l grouping.Lists) grouping.Lists {
 			lists.Lists = l
 			return lists
 		}

@@ -11,14 +11,14 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/ingest/push/internal/group"
 	"github.com/barograph-db/barograph/ingest/scrape/job"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
 // targetKey is the key of the saved target among the lists of groups. No push can name it, since its label is reserved.
-const targetKey groups.Group = "\x0a__target__\x00"
+const targetKey grouping.Group = "\x0a__target__\x00"
 
 // Labels of the saved target that are not labels of its series. docs/internals/formats/push.md describes them.
 const (
@@ -42,7 +42,7 @@ const (
 // PortTargetOptions are the options of a PortTarget. All are required.
 type PortTargetOptions struct {
 	// Lists stores the target, and replicates it in a cluster.
-	Lists groups.Lists
+	Lists grouping.Lists
 	// Targets returns the targets of a job that this node knows, and whether it scrapes any of them.
 	Targets func(jobName string) (known []*job.Target, scrapes bool)
 	// See is Gateway.See.
@@ -117,7 +117,7 @@ func (p *PortTarget) JobIsGone() bool {
 	if saved == nil {
 		return false
 	}
-	list, err := groups.DecodeList(saved)
+	list, err := grouping.DecodeList(saved)
 	if err != nil {
 		return false
 	}
@@ -243,12 +243,12 @@ func encodeTarget(t *job.Target) []byte {
 	b.Set(nativeHistogramsLabel, strconv.FormatBool(t.NativeHistograms))
 	b.Set(classicHistogramsLabel, strconv.FormatBool(t.ClassicHistograms))
 	b.Set(convertHistogramsLabel, strconv.FormatBool(t.ConvertHistograms))
-	return groups.List{Common: series.FromLabels(nil, b.Labels())}.Append(nil)
+	return grouping.List{Common: series.FromLabels(nil, b.Labels())}.Append(nil)
 }
 
 // decodeTarget returns a target that is only fit for a view. It returns nil if there is none, or its job is unknown.
 func decodeTarget(encoded []byte, jobs []*job.Config) *job.Target {
-	list, err := groups.DecodeList(encoded)
+	list, err := grouping.DecodeList(encoded)
 	if err != nil {
 		return nil // The next scrape replaces it.
 	}

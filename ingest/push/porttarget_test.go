@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	. "github.com/barograph-db/barograph/ingest/push"
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/ingest/scrape/job"
 )
 
@@ -217,13 +217,13 @@ func TestSavedTargetReadsAsAnEmptyGroup(t *testing.T) {
 		prod := gatewayTarget(t, "gateway", "prod")
 		w.portNode(prod.Config).Scraped(prod)
 		w.after(2 * TargetInterval)
-		encoded := w.file.Get(groups.Of(map[string]string{"__target__": ""}))
-		list, err := groups.DecodeList(encoded)
+		encoded := w.file.Get(grouping.Of(map[string]string{"__target__": ""}))
+		list, err := grouping.DecodeList(encoded)
 		require.NoError(t, err)
 		require.Equal(t, `{__always_scrape_classic_histograms__="true", __convert_classic_histograms_to_nhcb__="false", __job_name__="gateway", `+
 			`__scrape_native_histograms__="false", env="prod", instance="gateway:9091", job="gateway"}`, list.Common.String())
 
-		ordinary := groups.Of(map[string]string{"job": "ordinary"})
+		ordinary := grouping.Of(map[string]string{"job": "ordinary"})
 		require.NoError(t, w.file.Put(w.t.Context(), ordinary, encoded))
 		w.restart()
 		w.after(5 * time.Minute)

@@ -9,7 +9,7 @@ import (
 
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/admission"
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/ingest/push/internal/group"
 )
 
@@ -119,7 +119,7 @@ func (q *queue) close() bool {
 }
 
 // submit queues a request, and returns once it has its result.
-func (g *Gateway) submit(key groups.Group, r *request) {
+func (g *Gateway) submit(key grouping.Group, r *request) {
 	e := g.enqueue(key, r)
 	if e == nil {
 		r.err = g.refuseGroups()
@@ -143,7 +143,7 @@ func (g *Gateway) submit(key groups.Group, r *request) {
 }
 
 // enqueue adds a request to the queue of its group. It returns nil if there is no room for a new group.
-func (g *Gateway) enqueue(key groups.Group, r *request) *entry {
+func (g *Gateway) enqueue(key grouping.Group, r *request) *entry {
 	r.done = make(chan struct{})
 	maxGroups := g.settings.Load().MaxGroups
 	if r.push == nil {

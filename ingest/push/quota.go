@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/ingest"
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/storage/scope"
 )
 
@@ -37,7 +37,7 @@ func (g *Gateway) reserve(s *scope.Scope, growth, total usage) error {
 	if time.Since(q.counted) >= recountInterval {
 		q.used = map[string]*usage{}
 		for key, list := range g.opts.Lists.All() {
-			if encoded := groups.ScopeOf(list); len(encoded) > 0 {
+			if encoded := grouping.ScopeOf(list); len(encoded) > 0 {
 				u := q.ofLocked(encoded)
 				u.bytes += len(key) + len(list)
 				if mine, _ := g.mine(key.Hash()); mine {
@@ -48,7 +48,7 @@ func (g *Gateway) reserve(s *scope.Scope, growth, total usage) error {
 		q.counted = time.Now()
 	}
 	const rule = "the user has reached its share of barograph.push.%s, which is %d; a user with a scope may use only as much as remains free"
-	u := q.ofLocked(groups.EncodeScope(s))
+	u := q.ofLocked(grouping.EncodeScope(s))
 	switch {
 	case growth.groups > 0 && u.groups > 0 && u.groups+growth.groups > maxGroups-total.groups:
 		g.metrics.refused[tooManyGroups].Inc()

@@ -26,7 +26,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/intake"
 	"github.com/barograph-db/barograph/ingest/limit"
 	. "github.com/barograph-db/barograph/ingest/push"
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
@@ -65,7 +65,7 @@ func (takesAll) Append(context.Context, *ingest.Batch) (ingest.Result, error) {
 func ours(t *testing.T) string {
 	limits, err := limit.New(limit.Options{}, nil)
 	require.NoError(t, err)
-	file, _, err := groups.OpenFile(vfs.NewMem(), "")
+	file, _, err := grouping.OpenFile(vfs.NewMem(), "")
 	require.NoError(t, err)
 	g, err := New(Options{
 		Appender: takesAll{}, Intake: intake.New(limits, nil), Lists: file,

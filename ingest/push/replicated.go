@@ -7,7 +7,7 @@ import (
 	"iter"
 
 	"github.com/barograph-db/barograph/cluster/peers"
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/ingest/share/lists"
 )
 
@@ -15,12 +15,12 @@ import (
 type replicatedLists struct {
 	state *lists.State
 	lists *lists.Lists
-	index *groups.Index
+	index *grouping.Index
 }
 
 func newReplicatedLists(p peers.Peers, state *lists.State) replicatedLists {
-	index := new(groups.Index)
-	state.Observe(func(group string, had, has bool) { index.Update(groups.Group(group), had, has) })
+	index := new(grouping.Index)
+	state.Observe(func(group string, had, has bool) { index.Update(grouping.Group(group), had, has) })
 	return replicatedLists{state: state, index: index, lists: lists.New(lists.Options{
 		Propose: func(ctx context.Context, command []byte) ([]byte, error) {
 			return p.Propose(ctx, lists.StateName, command)
@@ -28,20 +28,20 @@ func newReplicatedLists(p peers.Peers, state *lists.State) replicatedLists {
 	})}
 }
 
-// Put implements groups.Lists.
-func (l replicatedLists) Put(ctx context.Context, g groups.Group, list []byte) error {
+// Put implements grouping.Lists.
+func (l replicatedLists) Put(ctx context.Context, g grouping.Group, list []byte) error {
 	return listError(l.lists.Put(ctx, string(g), list))
 }
 
 // replace is Put if the group's list has the checksum old.
-func (l replicatedLists) replace(ctx context.Context, g groups.Group, list []byte, old uint64) error {
+func (l replicatedLists) replace(ctx context.Context, g grouping.Group, list []byte, old uint64) error {
 	return listError(l.lists.Replace(ctx, string(g), list, old))
 }
 
-// listError returns the result of saving a list, as groups.Lists has it.
+// listError returns the result of saving a list, as grouping.Lists has it.
 func listError(err error) error {
 	if errors.Is(err, lists.ErrFull) {
-		err = fmt.Errorf("%w: %w", groups.ErrFull, err)
+		err = fmt.Errorf("%w: %w", grouping.ErrFull, err)
 	}
 	return err
 }
@@ -51,23 +51,23 @@ func (l replicatedLists) catchUp(ctx context.Context) error {
 	return l.lists.CatchUp(ctx, l.state)
 }
 
-// Get implements groups.Lists.
-func (l replicatedLists) Get(g groups.Group) []byte { return l.state.Get(string(g)) }
+// Get implements grouping.Lists.
+func (l replicatedLists) Get(g grouping.Group) []byte { return l.state.Get(string(g)) }
 
-// Bytes implements groups.Lists.
+// Bytes implements grouping.Lists.
 func (l replicatedLists) Bytes() int {
 	_, bytes, _ := l.state.Size()
 	return bytes
 }
 
-// Index implements groups.Lists.
-func (l replicatedLists) Index() *groups.Index { return l.index }
+// Index implements grouping.Lists.
+func (l replicatedLists) Index() *grouping.Index { return l.index }
 
-// All implements groups.Lists.
-func (l replicatedLists) All() iter.Seq2[groups.Group, []byte] {
-	return func(yield func(groups.Group, []byte) bool) {
+// All implements grouping.Lists.
+func (l replicatedLists) All() iter.Seq2[grouping.Group, []byte] {
+	return func(yield func(grouping.Group, []byte) bool) {
 		for g, list := range l.state.All() {
-			if !yield(groups.Group(g), list) {
+			if !yield(grouping.Group(g), list) {
 				return
 			}
 		}

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/ingest"
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/ingest/push/internal/group"
 	"github.com/barograph-db/barograph/ingest/share/lists"
 )
@@ -118,13 +118,13 @@ func (g *Gateway) tryCatchUp(ctx context.Context) bool {
 	return true
 }
 
-func (g *Gateway) putList(ctx context.Context, key groups.Group, list []byte) error {
+func (g *Gateway) putList(ctx context.Context, key grouping.Group, list []byte) error {
 	return g.explainListError(key, g.opts.Lists.Put(ctx, key, list))
 }
 
 // explainListError returns the error for a list that was not saved, or nil. It counts those of the limit.
-func (g *Gateway) explainListError(key groups.Group, err error) error {
-	if errors.Is(err, groups.ErrFull) {
+func (g *Gateway) explainListError(key grouping.Group, err error) error {
+	if errors.Is(err, grouping.ErrFull) {
 		g.metrics.refused[tooManyBytes].Inc()
 		return &ingest.Error{Reason: ingest.TooManyPushGroups, Err: err}
 	}

@@ -7,15 +7,15 @@ import (
 	"github.com/prometheus/common/model"
 
 	"github.com/barograph-db/barograph/ingest"
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/ingest/push/internal/check"
 	"github.com/barograph-db/barograph/storage/scope"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
 // groupOf returns the group that the path of a request names for a user with a scope.
-func (g *Gateway) groupOf(path string, s *scope.Scope) (groups.Group, error) {
-	key, err := groups.Parse(path, g.settings.Load().UTF8Names)
+func (g *Gateway) groupOf(path string, s *scope.Scope) (grouping.Group, error) {
+	key, err := grouping.Parse(path, g.settings.Load().UTF8Names)
 	if err != nil {
 		return "", &ingest.Error{Reason: ingest.BadPushPath, Err: err}
 	}
@@ -26,11 +26,11 @@ func (g *Gateway) groupOf(path string, s *scope.Scope) (groups.Group, error) {
 }
 
 // keyWithin reports whether a group's own series, which have only the labels of its key, are in a scope.
-func keyWithin(key groups.Group, s *scope.Scope) bool {
+func keyWithin(key grouping.Group, s *scope.Scope) bool {
 	return s == nil || s.Contains(ownLabels(key, check.PushTime)) && s.Contains(ownLabels(key, check.FailureTime))
 }
 
-func ownLabels(key groups.Group, metric string) func(string) string {
+func ownLabels(key grouping.Group, metric string) func(string) string {
 	return func(name string) string {
 		if name == model.MetricNameLabel {
 			return metric
@@ -40,7 +40,7 @@ func ownLabels(key groups.Group, metric string) func(string) string {
 }
 
 // checkKey returns an error unless keyWithin holds.
-func checkKey(key groups.Group, s *scope.Scope) error {
+func checkKey(key grouping.Group, s *scope.Scope) error {
 	if keyWithin(key, s) {
 		return nil
 	}
@@ -89,7 +89,7 @@ func (c *scopes) decodeNew(encoded []byte) (_ *scope.Scope, bytes int64, _ error
 		return s, 0, nil
 	}
 	budget := series.RegexBudget{Limits: c.limits}
-	s, err := groups.DecodeScopeWithin(encoded, &budget)
+	s, err := grouping.DecodeScopeWithin(encoded, &budget)
 	if err != nil {
 		return nil, 0, err
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	. "github.com/barograph-db/barograph/ingest/push"
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/storage/scope"
 )
 
@@ -225,9 +225,9 @@ func TestImportWithinAScope(t *testing.T) {
 		c := w.backUp(time.Hour)
 		// A forged entry has a key in the scope, and the series of another user.
 		forged := c.PushedGroups[0]
-		forged.Key, forged.List = string(groups.Of(map[string]string{"job": "forged", "team": "b"})), nil
+		forged.Key, forged.List = string(grouping.Of(map[string]string{"job": "forged", "team": "b"})), nil
 		for _, g := range c.PushedGroups {
-			if groups.Group(g.Key).Job() == "a" {
+			if grouping.Group(g.Key).Job() == "a" {
 				forged.List = g.List
 			}
 		}
@@ -236,13 +236,13 @@ func TestImportWithinAScope(t *testing.T) {
 		outcomes, err := w.Import(scope.WithUser(w.t.Context(), team("b")), c)
 		require.NoError(t, err)
 		for i, o := range outcomes {
-			require.Equal(t, groups.Group(c.PushedGroups[i].Key).Job() == "b", o.Rejected == nil, o.Rejected)
+			require.Equal(t, grouping.Group(c.PushedGroups[i].Key).Job() == "b", o.Rejected == nil, o.Rejected)
 		}
 		require.Equal(t, map[string]float64{`{__name__="m", job="b", team="b"}`: 2}, w.values())
 
 		c.PushedGroups = honest
 		require.Equal(t, map[string]string{"a": "added", "b": "skipped"}, w.outcomes(c))
-		list := w.file.Get(groups.Of(map[string]string{"job": "a", "team": "a"}))
-		require.Equal(t, groups.EncodeScope(team("a").Scope), groups.ScopeOf(list), "a restore keeps the scope")
+		list := w.file.Get(grouping.Of(map[string]string{"job": "a", "team": "a"}))
+		require.Equal(t, grouping.EncodeScope(team("a").Scope), grouping.ScopeOf(list), "a restore keeps the scope")
 	})
 }

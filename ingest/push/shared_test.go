@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	. "github.com/barograph-db/barograph/ingest/push"
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
@@ -172,7 +172,7 @@ func TestListsOfSharedGroupsWaitForFinalization(t *testing.T) {
 				require.Equal(t, 200, w.push("PUT", sharedGroup, process(id, 1)))
 				w.after(time.Second)
 			}
-			return w.file.Get(groups.Of(map[string]string{"job": "flink"}))[0]
+			return w.file.Get(grouping.Of(map[string]string{"job": "flink"}))[0]
 		}
 		for range 3 {
 			require.EqualValues(t, 1, versionAfterRound())

@@ -25,7 +25,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/intake"
 	"github.com/barograph-db/barograph/ingest/limit"
 	. "github.com/barograph-db/barograph/ingest/push"
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/ingest/scrape/job"
 	"github.com/barograph-db/barograph/storage/scope"
 	"github.com/barograph-db/barograph/storage/series"
@@ -50,8 +50,8 @@ type world struct {
 	settings Settings
 	options  Options
 	*Gateway
-	file      *groups.File
-	wrapLists func(groups.Lists) groups.Lists // may be nil
+	file      *grouping.File
+	wrapLists func(grouping.Lists) grouping.Lists // may be nil
 	registry  *prometheus.Registry
 	stop      func()
 
@@ -87,7 +87,7 @@ func (w *world) start() {
 	limits, err := limit.New(limit.Options{}, nil)
 	require.NoError(w.t, err)
 	var lost int
-	w.file, lost, err = groups.OpenFile(w.fs, "")
+	w.file, lost, err = grouping.OpenFile(w.fs, "")
 	require.NoError(w.t, err)
 	require.Zero(w.t, lost)
 	w.options.Appender, w.options.Intake, w.options.Lists, w.options.Select = w, intake.New(limits, nil), listsOf{w.file, w}, w.find
@@ -114,11 +114,11 @@ func (w *world) restart() {
 
 // listsOf has the lists of a file, and fails to save them if the test says so.
 type listsOf struct {
-	*groups.File
+	*grouping.File
 	w *world
 }
 
-func (l listsOf) Put(ctx context.Context, g groups.Group, list []byte) error {
+func (l listsOf) Put(ctx context.Context, g grouping.Group, list []byte) error {
 	l.w.mu.Lock()
 	err := l.w.loses
 	l.w.puts++
@@ -129,11 +129,11 @@ func (l listsOf) Put(ctx context.Context, g groups.Group, list []byte) error {
 	return l.File.Put(ctx, g, list)
 }
 
-func (l listsOf) Index() *groups.Index {
+func (l listsOf) Index() *grouping.Index {
 	l.w.mu.Lock()
 	defer l.w.mu.Unlock()
 	if l.w.hides {
-		return new(groups.Index)
+		return new(grouping.Index)
 	}
 	return l.File.Index()
 }

@@ -20,7 +20,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cluster/rpc"
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/ingest/site/merge"
 	"github.com/barograph-db/barograph/ingest/standby"
 	"github.com/barograph-db/barograph/ingest/standby/source"
@@ -98,7 +98,7 @@ func downsampledMonth(t *testing.T, month series.Span) *listStore {
 
 // newActiveSite returns a site that lacks some history. Its link is so slow that a turn copies one block.
 func newActiveSite(t *testing.T, own, other *listStore, history series.Span) *Site {
-	lists, _, err := groups.OpenFile(vfs.NewMem(), "")
+	lists, _, err := grouping.OpenFile(vfs.NewMem(), "")
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, lists.Close()) })
 

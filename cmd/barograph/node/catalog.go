@@ -9,7 +9,7 @@ import (
 	"github.com/barograph-db/barograph/cmd/barograph/web/access"
 	"github.com/barograph-db/barograph/ingest/bulk"
 	"github.com/barograph-db/barograph/ingest/push"
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/ruler"
 	"github.com/barograph-db/barograph/ruler/ledger"
 	"github.com/barograph-db/barograph/ruler/rules"
@@ -18,19 +18,19 @@ import (
 
 // openCatalog prepares reading the cluster's state beside its samples, which a standby does too. It starts nothing.
 func (s *stack) openCatalog(c *scope) error {
-	file, lost, err := groups.OpenFile(s.cfg.disk, s.cfg.Storage.Path)
+	file, lost, err := grouping.OpenFile(s.cfg.disk, s.cfg.Storage.Path)
 	if err != nil {
 		return fmt.Errorf("read the list of pushed series: %w", err)
 	}
 	c.onStop(file.Close)
 	if lost > 0 {
 		s.logger.Warn("The end of the file of pushed groups is corrupt; its newest groups are not stored again until they are pushed",
-			"file", groups.FileName, "bytes", lost)
+			"file", grouping.FileName, "bytes", lost)
 	}
 	if s.member == nil {
 		wasMissing, err := file.Create()
 		if wasMissing && s.expectsFiles {
-			s.logger.Warn("The file of pushed groups is missing; its groups are not stored again until they are pushed", "file", groups.FileName)
+			s.logger.Warn("The file of pushed groups is missing; its groups are not stored again until they are pushed", "file", grouping.FileName)
 		}
 		if err != nil { // The disk may be full.
 			s.logger.Warn("Could not create the file of pushed groups; the first push tries again", "err", err)
@@ -93,7 +93,7 @@ func (s *stack) knownGroups() *catalog.Catalog {
 	return c
 }
 
-func (s *stack) pushLists() groups.Lists {
+func (s *stack) pushLists() grouping.Lists {
 	if s.member != nil {
 		return s.member.pushes.Lists()
 	}

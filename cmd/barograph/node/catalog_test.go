@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/catalog"
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
@@ -45,8 +45,8 @@ func TestImportCatalog(t *testing.T) {
 
 	pushed := func(job string) catalog.PushedGroup {
 		fp := series.FromStrings("__name__", "size", "job", job).Fingerprint()
-		list := groups.List{Common: series.FromStrings("job", job), Stay: []series.Fingerprint{fp}}
-		return catalog.PushedGroup{Key: string(groups.Of(map[string]string{"job": job})), List: list.Append(nil)}
+		list := grouping.List{Common: series.FromStrings("job", job), Stay: []series.Fingerprint{fp}}
+		return catalog.PushedGroup{Key: string(grouping.Of(map[string]string{"job": job})), List: list.Append(nil)}
 	}
 	c := &catalog.Catalog{
 		Time: then.Add(time.Minute).UnixMilli(),

@@ -23,7 +23,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/catalog"
 	"github.com/barograph-db/barograph/ingest/bulk"
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/storage/base/fields"
 	"github.com/barograph-db/barograph/storage/bundle"
 	"github.com/barograph-db/barograph/storage/expiry"
@@ -171,9 +171,9 @@ func filters(parameter string) []expansiveCase {
 func catalogWithScopes(n int, regex string) hostileRequest {
 	var c catalog.Catalog
 	for i := range n {
-		key := groups.Of(map[string]string{"job": fmt.Sprint("scoped", i)})
+		key := grouping.Of(map[string]string{"job": fmt.Sprint("scoped", i)})
 		encoded := fields.AppendText(fields.AppendText([]byte{0, byte(labels.MatchRegexp)}, "a"), fmt.Sprint(i, regex))
-		list := groups.List{Scope: encoded, Common: series.Labels(key), Stay: []series.Fingerprint{0}}
+		list := grouping.List{Scope: encoded, Common: series.Labels(key), Stay: []series.Fingerprint{0}}
 		c.PushedGroups = append(c.PushedGroups, catalog.PushedGroup{Key: string(key), List: list.Append(nil)})
 	}
 	return plainBody(string(c.Encode()))

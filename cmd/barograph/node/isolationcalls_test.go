@@ -16,7 +16,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/catalog"
 	"github.com/barograph-db/barograph/cmd/barograph/web/access"
 	"github.com/barograph-db/barograph/ingest/bulk"
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/storage/bundle"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
@@ -283,13 +283,13 @@ func (m *isolation) intrusions() []routeCall {
 	var chunks bundle.Writer
 	require.NoError(m.t, chunks.Add(chunk.Series{Labels: forged, Chunks: []chunk.Chunk{samples}}))
 	existing := series.FromStrings("__name__", "batch_size", "job", "batch", "team", "rival")
-	list := groups.List{Stay: []series.Fingerprint{existing.Fingerprint()}}.Append(nil)
+	list := grouping.List{Stay: []series.Fingerprint{existing.Fingerprint()}}.Append(nil)
 	imported := catalog.Catalog{
 		Alerting:   map[string][]byte{"forged": []byte(`{"silence":{"id":"forged","matchers":[{"name":"team","value":"rival"}],"endsAt":9000000000000}}`)},
 		RuleGroups: []catalog.RuleGroup{{Owner: "rival", Namespace: "forged", Name: "g", Definition: "{name: g, interval: 1h, rules: []}"}},
 		PushedGroups: []catalog.PushedGroup{
-			{Key: string(groups.Of(map[string]string{"job": "batch", "team": "rival"})), List: list},
-			{Key: string(groups.Of(map[string]string{"job": "forged", "team": "blue"})), List: list},
+			{Key: string(grouping.Of(map[string]string{"job": "batch", "team": "rival"})), List: list},
+			{Key: string(grouping.Of(map[string]string{"job": "forged", "team": "blue"})), List: list},
 		},
 	}
 	const rules = `

@@ -29,7 +29,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/bulk"
 	"github.com/barograph-db/barograph/ingest/intake"
 	"github.com/barograph-db/barograph/ingest/push"
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/ingest/relabeling"
 	"github.com/barograph-db/barograph/ingest/remotewrite/sender"
 	"github.com/barograph-db/barograph/ingest/site"
@@ -65,7 +65,7 @@ type stack struct {
 	meter       *overview.Meter
 	writes      server.Gate
 	pushPort    *push.Port
-	pushFile    *groups.File // the lists of pushed groups of a standalone node
+	pushFile    *grouping.File // the lists of pushed groups of a standalone node
 	engine      *querier.Engine
 	allTargets  api.Targets
 	dashboards  *dashboards.Library

@@ -1,5 +1,5 @@
 // Package lists replicates the list of series of each group of pushed metrics by Raft, so that another node can continue a
-// group when its owner is gone. Package ingest/push/groups defines the content of a list, which is opaque here.
+// group when its owner is gone. Package ingest/push/grouping defines the content of a list, which is opaque here.
 //
 //	Put(group, list) ─┐
 //	Put(group, list) ─┼─ one command ──> Raft ──> State, on every node

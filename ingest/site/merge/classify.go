@@ -7,7 +7,7 @@ import (
 	"github.com/prometheus/common/model"
 
 	"github.com/barograph-db/barograph/cluster/catalog"
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -58,7 +58,7 @@ func (m *Merger) newClassifier(f Fork, shards *series.ShardSet) *classifier {
 		c.addGroup(knownGroup{catalog.PushedGroup{Key: string(key), List: list}, true, m.expires(key)}, intervals, shards)
 	}
 	for _, g := range f.Groups {
-		c.addGroup(knownGroup{g, false, m.expires(groups.Group(g.Key))}, intervals, shards)
+		c.addGroup(knownGroup{g, false, m.expires(grouping.Group(g.Key))}, intervals, shards)
 	}
 	return c
 }
@@ -97,12 +97,12 @@ type knownGroup struct {
 	own, expires bool
 }
 
-func (m *Merger) expires(key groups.Group) bool {
+func (m *Merger) expires(key grouping.Group) bool {
 	return m.opts.Expires != nil && m.opts.Expires(key.Job())
 }
 
 func (c *classifier) addGroup(g knownGroup, intervals []int64, shards *series.ShardSet) {
-	list, err := groups.DecodeList(g.List)
+	list, err := grouping.DecodeList(g.List)
 	if err != nil {
 		return // No gateway repeats it.
 	}
@@ -113,7 +113,7 @@ func (c *classifier) addGroup(g knownGroup, intervals []int64, shards *series.Sh
 		member := c.pushed[fp]
 		member.ownGroup, member.expires = member.ownGroup || g.own, member.expires || g.expires
 		for _, interval := range intervals {
-			if grid := (Grid{Interval: interval, Phase: groups.Phase(groups.Group(g.Key).Hash(), interval)}); !slices.Contains(member.repeats, grid) {
+			if grid := (Grid{Interval: interval, Phase: grouping.Phase(grouping.Group(g.Key).Hash(), interval)}); !slices.Contains(member.repeats, grid) {
 				member.repeats = append(member.repeats, grid)
 			}
 		}

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/barograph-db/barograph/cluster/catalog"
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 )
 
 // concurrentPuts is the number of lists that are saved concurrently, so that they share a sync or a proposal.
@@ -42,9 +42,9 @@ func (m *Merger) adoptGroup(ctx context.Context, g catalog.PushedGroup) error {
 	if list == nil {
 		return nil
 	}
-	key := groups.Group(g.Key)
+	key := grouping.Group(g.Key)
 	err := m.opts.Lists.Put(ctx, key, list)
-	if errors.Is(err, groups.ErrFull) {
+	if errors.Is(err, grouping.ErrFull) {
 		m.opts.Logger.Warn("There is no room for a pushed group of the other site; it is not repeated until it is pushed again", "group", key)
 		return nil
 	}
@@ -56,11 +56,11 @@ func (m *Merger) adoptGroup(ctx context.Context, g catalog.PushedGroup) error {
 
 // extendedList returns this site's list of a group with the series that only the other site has, or nil if there are none.
 func (m *Merger) extendedList(g catalog.PushedGroup) []byte {
-	theirs, err := groups.DecodeList(g.List)
+	theirs, err := grouping.DecodeList(g.List)
 	if err != nil {
 		return nil // The other site could not repeat it either.
 	}
-	own, err := groups.DecodeList(m.opts.Lists.Get(groups.Group(g.Key)))
+	own, err := grouping.DecodeList(m.opts.Lists.Get(grouping.Group(g.Key)))
 	if err != nil {
 		return g.List
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/catalog"
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
@@ -273,7 +273,7 @@ func TestDeletedSamplesReturnOnlyByImport(t *testing.T) {
 func TestAdoptGroups(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := newSite(t, true, pushed, nil)
-		added := groups.Of(map[string]string{"job": "added"})
+		added := grouping.Of(map[string]string{"job": "added"})
 		theirs := []catalog.PushedGroup{{Key: string(group), List: listOf(1)}, {Key: string(added), List: listOf(2)}}
 		require.NoError(t, s.AdoptGroups(t.Context(), theirs))
 		require.Equal(t, listOf(1, pushed.Fingerprint()), s.opts.Lists.Get(group))
@@ -281,7 +281,7 @@ func TestAdoptGroups(t *testing.T) {
 
 		revision := s.Profile().Revision
 		require.NotZero(t, revision, "the gateways reload")
-		theirs[1].List = groups.List{Common: series.FromStrings("site", "other"), Stay: []series.Fingerprint{3}}.Append(nil)
+		theirs[1].List = grouping.List{Common: series.FromStrings("site", "other"), Stay: []series.Fingerprint{3}}.Append(nil)
 		require.NoError(t, s.AdoptGroups(t.Context(), theirs))
 		require.Equal(t, revision, s.Profile().Revision, "known series and those with other target labels are not adopted")
 	})

@@ -6,7 +6,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/catalog"
 	"github.com/barograph-db/barograph/cluster/feed"
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -18,7 +18,7 @@ type Options struct {
 	// Describe returns the current Profile of this site, without its revision.
 	Describe func() Profile
 	// Lists has the pushed groups of this site.
-	Lists groups.Lists
+	Lists grouping.Lists
 	// Expires reports whether the groups of a job have a TTL.
 	Expires func(job string) bool
 	// Deletions returns what users have recently deleted at this site.

@@ -17,7 +17,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/catalog"
 	"github.com/barograph-db/barograph/cluster/feed"
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -29,9 +29,9 @@ const (
 )
 
 var (
-	group = groups.Of(map[string]string{"job": "j"})
+	group = grouping.Of(map[string]string{"job": "j"})
 	// forkTime is two days before the clock of a bubble begins.
-	forkTime = time.Date(1999, 12, 30, 0, 0, 0, 0, time.UTC).UnixMilli() + groups.Phase(group.Hash(), interval)
+	forkTime = time.Date(1999, 12, 30, 0, 0, 0, 0, time.UTC).UnixMilli() + grouping.Phase(group.Hash(), interval)
 
 	pushed   = series.FromStrings("__name__", "pushed", "job", "j")
 	recorded = series.FromStrings("__name__", "recorded")
@@ -83,11 +83,11 @@ type site struct {
 }
 
 func listOf(members ...series.Fingerprint) []byte {
-	return groups.List{Common: series.Labels(group), Stay: members}.Append(nil)
+	return grouping.List{Common: series.Labels(group), Stay: members}.Append(nil)
 }
 
 func newSite(t *testing.T, wins bool, ls series.Labels, h history) *site {
-	lists, _, err := groups.OpenFile(vfs.NewMem(), "")
+	lists, _, err := grouping.OpenFile(vfs.NewMem(), "")
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, lists.Close()) })
 	require.NoError(t, lists.Put(t.Context(), group, listOf(pushed.Fingerprint())))

@@ -12,7 +12,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/catalog"
 	"github.com/barograph-db/barograph/cluster/feed"
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -66,9 +66,9 @@ func (m *Merger) EndSuperseded(ctx context.Context, h Hole) error {
 
 // divergedGroups returns the series that either site has in each group whose lists differ.
 func (m *Merger) divergedGroups(theirs []catalog.PushedGroup) (diverged [][]series.Fingerprint) {
-	other := make(map[groups.Group][]byte, len(theirs))
+	other := make(map[grouping.Group][]byte, len(theirs))
 	for _, g := range theirs {
-		other[groups.Group(g.Key)] = g.List
+		other[grouping.Group(g.Key)] = g.List
 	}
 	for key, list := range m.opts.Lists.All() {
 		if !slices.Equal(list, other[key]) {
@@ -84,7 +84,7 @@ func (m *Merger) divergedGroups(theirs []catalog.PushedGroup) (diverged [][]seri
 
 // seriesOf returns the series of an encoded list. They include pushTimeMetric, which the list loses once Fill has ended it.
 func seriesOf(encoded []byte) []series.Fingerprint {
-	list, err := groups.DecodeList(encoded)
+	list, err := grouping.DecodeList(encoded)
 	if err != nil || len(list.Stay) == 0 {
 		return nil
 	}
@@ -129,7 +129,7 @@ func summarize(ls series.Labels, c class, samples history) *groupMember {
 		}
 
 		// Only an accepted push stores its own time as the value.
-		if groups.MarksPut(s.T) && s.V == float64(s.T)/1000 {
+		if grouping.MarksPut(s.T) && s.V == float64(s.T)/1000 {
 			member.put = s.T
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/storage/base/excerpt"
 )
 
@@ -23,7 +23,7 @@ const (
 type Body struct {
 	Data     []byte
 	Protobuf bool // delimited messages instead of text
-	Group    groups.Group
+	Group    grouping.Group
 	// Names says which names of metrics and labels are valid.
 	Names  model.ValidationScheme
 	Limits Limits

@@ -2,7 +2,7 @@ package check
 
 import (
 	"github.com/barograph-db/barograph/ingest"
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -19,7 +19,7 @@ type Limits struct {
 }
 
 // Key rejects a group whose labels no series may have.
-func Key(key groups.Group, l ingest.LabelLimits) error {
+func Key(key grouping.Group, l ingest.LabelLimits) error {
 	n := 0
 	for name, value := range series.Labels(key).All() {
 		switch n++; {
@@ -79,7 +79,7 @@ func (b *Body) takeForCheck() error {
 }
 
 // checkBytes returns the memory that the Pushgateway's libraries take for a body.
-func (c *census) checkBytes(size int, key groups.Group) int64 {
+func (c *census) checkBytes(size int, key grouping.Group) int64 {
 	pointers := int64(0)
 	for range series.Labels(key).All() {
 		pointers += 8

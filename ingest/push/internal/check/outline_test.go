@@ -14,7 +14,7 @@ import (
 
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/exposition"
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
@@ -82,7 +82,7 @@ func (w writer) series(b *strings.Builder, name, kind string, i int) {
 	b.WriteString(w.mostly(" ", "", "  ", "\t") + w.mostly(fmt.Sprint(w.IntN(9)), "NaN", "+Inf", "1e3", "0x10", "1_0", "x", "", "1 ", "1 5", "1\r") + w.mostly("\n", "", "\n\n"))
 }
 
-func newBody(data string, key groups.Group) *Body {
+func newBody(data string, key grouping.Group) *Body {
 	return &Body{Data: []byte(data), Group: key, Names: model.LegacyValidation, Limits: Limits{MaxSeries: 1000, Take: func(int64) error { return nil }}}
 }
 
@@ -107,7 +107,7 @@ func TestOutlinesFindWhatAPushgatewayDoes(t *testing.T) {
 	outlined, lacking := 0, 0
 	for range 6000 {
 		text := w.text()
-		key, err := groups.Parse("/metrics/job/a"+w.pick("", "/host/1", "/le/1", "/instance/x"), false)
+		key, err := grouping.Parse("/metrics/job/a"+w.pick("", "/host/1", "/le/1", "/instance/x"), false)
 		require.NoError(t, err)
 		others := map[string]dto.MetricType{}
 		for range w.IntN(3) * w.IntN(2) {

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/barograph-db/barograph/ingest"
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
@@ -71,7 +71,7 @@ func TestOutlinesOfMessages(t *testing.T) {
 	w, hasher := writer{rand.New(rand.NewPCG(3, 4))}, ingest.NewHasher()
 	outlined := 0
 	for range 20_000 {
-		key, err := groups.Parse("/metrics/job/a"+w.pick("", "/host/1", "/a/1"), false)
+		key, err := grouping.Parse("/metrics/job/a"+w.pick("", "/host/1", "/a/1"), false)
 		require.NoError(t, err)
 		keptName, keptType := w.pick("a", "b", "x")+w.pick("", "_sum"), dto.MetricType(w.IntN(5))
 		kept := func(name string) (dto.MetricType, bool) { return keptType, name == keptName }

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"net/http"
 
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/storage/scope"
 )
 
@@ -33,7 +33,7 @@ func forwardUser(u *scope.User) *forwardedUser {
 	if u == nil {
 		return nil
 	}
-	return &forwardedUser{u.Name, u.Tenant, groups.EncodeScope(u.Scope), u.Limits.ActiveSeries, u.Limits.SamplesPerSecond}
+	return &forwardedUser{u.Name, u.Tenant, grouping.EncodeScope(u.Scope), u.Limits.ActiveSeries, u.Limits.SamplesPerSecond}
 }
 
 func (f *forwardedUser) decode(decodeScope func([]byte) (*scope.Scope, error)) (*scope.User, error) {

@@ -7,7 +7,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/storage/scope"
 )
 
@@ -19,7 +19,7 @@ func TestTheUserIsForwarded(t *testing.T) {
 
 	var head requestHead
 	require.NoError(t, json.Unmarshal(data, &head))
-	got, err := head.User.decode(groups.DecodeScope)
+	got, err := head.User.decode(grouping.DecodeScope)
 	require.NoError(t, err)
 	require.Equal(t, u.Scope.Key(), got.Scope.Key())
 	got.Scope = u.Scope

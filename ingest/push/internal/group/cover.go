@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/ingest/push/internal/check"
 	"github.com/barograph-db/barograph/storage/scope"
 	"github.com/barograph-db/barograph/storage/series"
@@ -28,8 +28,8 @@ func (g *Group) Expect(s *scope.Scope, v *View) {
 }
 
 // Covers reports whether a push that was read has all series of a list. If so, it may be staged without a load, after Resume.
-func (g *Group) Covers(p *Push, list groups.List) bool {
-	if len(list.Ends) > 0 || list.Turns != groups.NoTurns || len(p.shape.sources) < len(list.Stay) {
+func (g *Group) Covers(p *Push, list grouping.List) bool {
+	if len(list.Ends) > 0 || list.Turns != grouping.NoTurns || len(p.shape.sources) < len(list.Stay) {
 		return false
 	}
 	if g.state == Packed && slices.Equal(g.holds, list.Stay) {
@@ -74,7 +74,7 @@ func (g *Group) Resume(t int64, v float64) {
 // replaceMembers removes all members that a covering push lacks. The list does not have them, so they have ended elsewhere.
 func (g *Group) replaceMembers(p *Push) {
 	g.outdated, g.unsaved, g.storedView = true, p.covers.grows, nil
-	g.returns, g.listedTurns = 0, groups.NoTurns
+	g.returns, g.listedTurns = 0, grouping.NoTurns
 	if g.state == Packed {
 		return
 	}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/exposition"
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/storage/scope"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -29,12 +29,12 @@ type Options struct {
 	Hasher   *ingest.Hasher
 	Overlaps *Overlaps
 	// Lists are those of all groups, also on other nodes. Only groups that get pushes need them.
-	Lists groups.Lists
+	Lists grouping.Lists
 	// Twins returns the Twins of a group, or nil if it can't have any. It may be nil.
-	Twins func(groups.Group) Twins
-	// ListsTurns reports whether lists may have groups.Turns, which the previous release can't read.
+	Twins func(grouping.Group) Twins
+	// ListsTurns reports whether lists may have grouping.Turns, which the previous release can't read.
 	ListsTurns func() bool
-	// MarkPuts gives pushes timestamps that show their method. See groups.MarksPut.
+	// MarkPuts gives pushes timestamps that show their method. See grouping.MarksPut.
 	MarkPuts bool
 	// NeverPack changes nothing but what groups cost. Tests compare both ways.
 	NeverPack bool
@@ -42,7 +42,7 @@ type Options struct {
 
 // Group is what was pushed under one key, and is stored again until it ends.
 type Group struct {
-	Key  groups.Group
+	Key  grouping.Group
 	Hash uint64
 	opts *Options
 
@@ -83,7 +83,7 @@ type Group struct {
 	// posted is set if the last push was a POST, or any was since the processes have taken turns.
 	posted bool
 	// listedTurns is what the newest list says.
-	listedTurns groups.Turns
+	listedTurns grouping.Turns
 
 	lastProcess process
 	// heirs are the processes that have pushed a series of loadedProcess, and so replace its others.
@@ -164,12 +164,12 @@ func (m *member) reset() {
 }
 
 // New returns a group. saved is its encoded list, or nil if it has none.
-func New(opts *Options, key groups.Group, v *View, saved []byte) *Group {
+func New(opts *Options, key grouping.Group, v *View, saved []byte) *Group {
 	g := &Group{Key: key, Hash: key.Hash(), opts: opts, view: v}
 	if saved != nil {
 		g.state = Listed
 	}
-	if list, err := groups.DecodeList(saved); err == nil { // A damaged list is reported when it is loaded.
+	if list, err := grouping.DecodeList(saved); err == nil { // A damaged list is reported when it is loaded.
 		opts.Overlaps.set(g, list.Stay)
 	}
 	return g

@@ -6,7 +6,7 @@ import (
 
 	"github.com/prometheus/common/model"
 
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -48,7 +48,7 @@ func (g *Group) List() []byte {
 	}
 
 	g.listedTurns = g.turns()
-	list := groups.List{Scope: groups.EncodeScope(g.scope), Common: g.common.of(g.members), Stay: g.holds, Turns: g.listedTurns}
+	list := grouping.List{Scope: grouping.EncodeScope(g.scope), Common: g.common.of(g.members), Stay: g.holds, Turns: g.listedTurns}
 	for _, m := range g.members {
 		if !g.stays(m) {
 			list.Ends = append(list.Ends, m.id())
@@ -67,7 +67,7 @@ func (g *Group) ListBytes(p *Push) int {
 		return 0
 	}
 	const fingerprintBytes, overhead = 8, 16
-	return fingerprintBytes*n + 2*len(g.Key) + len(groups.EncodeScope(g.scope)) + overhead
+	return fingerprintBytes*n + 2*len(g.Key) + len(grouping.EncodeScope(g.scope)) + overhead
 }
 
 // commonLabels are the labels that the first members of a group all have, except for the metric's name.

@@ -9,7 +9,7 @@ import (
 	"github.com/prometheus/prometheus/model/value"
 
 	"github.com/barograph-db/barograph/ingest/exposition"
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/ingest/push/internal/check"
 	"github.com/barograph-db/barograph/storage/scope"
 	"github.com/barograph-db/barograph/storage/series"
@@ -32,7 +32,7 @@ func (s Sample) Stale() bool { return s.H == nil && s.FH == nil && value.IsStale
 
 // Saved is what the lists and the storage have of a group. The zero value is a group that does not exist.
 type Saved struct {
-	List groups.List
+	List grouping.List
 	// Damaged is set if there is a list that can't be decoded.
 	Damaged bool
 	Scope   *scope.Scope
@@ -94,7 +94,7 @@ func (g *Group) Load(saved Saved, at Timing) {
 	} else if g.pushed == 0 && g.failed == 0 { // Relabeling drops their series.
 		g.pushed = g.newest
 	}
-	if g.listedTurns != groups.NoTurns {
+	if g.listedTurns != grouping.NoTurns {
 		g.leaveOutEarlier(at.Now + g.lifetime(at.Every))
 		if g.nextEnd == 0 { // Only one process is left.
 			g.returns, g.unsaved = 0, true

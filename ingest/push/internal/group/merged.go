@@ -7,7 +7,7 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/relabel"
 
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -17,7 +17,7 @@ import (
 
 // Merges returns a function that reports whether the view may store the series of a group without the labels of its key, or give
 // these to others. It returns nil if that is false for all groups. received are the configurations of the view's rules.
-func (v *View) Merges(received []*relabel.Config) func(groups.Group) bool {
+func (v *View) Merges(received []*relabel.Config) func(grouping.Group) bool {
 	if v.target == nil && len(received) == 0 {
 		return nil
 	}
@@ -36,7 +36,7 @@ func (v *View) Merges(received []*relabel.Config) func(groups.Group) bool {
 		}
 		return slices.ContainsFunc(rules, func(c *relabel.Config) bool { return mayChange(c, name) })
 	}
-	return func(key groups.Group) bool {
+	return func(key grouping.Group) bool {
 		for name, value := range key.Labels {
 			if merges(name, value) {
 				return true
@@ -66,10 +66,10 @@ func mayChange(c *relabel.Config, name string) bool {
 }
 
 // Twins finds a group of another node that has a series too, because relabeling has merged them.
-type Twins func(series.Fingerprint) (other groups.Group, found bool)
+type Twins func(series.Fingerprint) (other grouping.Group, found bool)
 
 // AddTwins adds the series of a loaded group that twins finds to contests.
-func (g *Group) AddTwins(contests map[groups.Group]Contest, twins Twins) {
+func (g *Group) AddTwins(contests map[grouping.Group]Contest, twins Twins) {
 	g.register()
 	anyFound := slices.ContainsFunc(g.holds, func(fp series.Fingerprint) bool {
 		_, found := twins(fp)

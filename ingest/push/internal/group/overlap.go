@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -196,6 +196,6 @@ func (x *Overlaps) Describe() (n int, example string) {
 }
 
 // DescribeOverlap says that a series is in two groups.
-func DescribeOverlap(name string, a, b groups.Group) string {
+func DescribeOverlap(name string, a, b grouping.Group) string {
 	return fmt.Sprintf("%.500s is in the groups %.500s and %.500s", name, a, b)
 }

@@ -9,15 +9,15 @@ import (
 
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/exposition"
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/ingest/push/internal/check"
 )
 
 const testInterval Schedule = 10_000
 
 func newTestGroup() *Group {
-	opts := &Options{Hasher: ingest.NewHasher(), Overlaps: NewOverlaps(), Lists: new(groups.File), ListsTurns: func() bool { return true }}
-	return New(opts, groups.Of(map[string]string{"job": "j"}), NewView(nil), nil)
+	opts := &Options{Hasher: ingest.NewHasher(), Overlaps: NewOverlaps(), Lists: new(grouping.File), ListsTurns: func() bool { return true }}
+	return New(opts, grouping.Of(map[string]string{"job": "j"}), NewView(nil), nil)
 }
 
 // put takes a text through all steps, and reports whether its pattern was known.

@@ -9,7 +9,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/barograph-db/barograph/ingest/exposition"
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/ingest/push/internal/check"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -146,7 +146,7 @@ func (g *Group) Retarget(v *View, now int64) (ended []*exposition.Series) {
 }
 
 // asPushed removes the labels of a target from a stored series, and restores those that the target had displaced.
-func asPushed(stored, target series.Labels, key groups.Group) labels.Labels {
+func asPushed(stored, target series.Labels, key grouping.Group) labels.Labels {
 	scratch := labels.NewScratchBuilder(16)
 	own := stored.Labels(&scratch)
 	b := labels.NewBuilder(own)

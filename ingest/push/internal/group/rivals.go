@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/barograph-db/barograph/ingest/exposition"
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/ingest/push/internal/check"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -23,7 +23,7 @@ func (g *Group) AddsSeries(p *Push) bool {
 
 // CheckRivals refuses a push that would add a series which another group has, as a Pushgateway does. Its errors are like those of Read.
 func (g *Group) CheckRivals(p *Push) error {
-	rivals := groups.NewRivals(g.opts.Lists, g.Key)
+	rivals := grouping.NewRivals(g.opts.Lists, g.Key)
 	if rivals == nil {
 		return nil
 	}
@@ -56,8 +56,8 @@ type Contest struct {
 }
 
 // Contests returns the series of a loaded group that continue in other groups too, by these groups.
-func (g *Group) Contests(rivals *groups.Rivals) map[groups.Group]Contest {
-	contests := map[groups.Group]Contest{}
+func (g *Group) Contests(rivals *grouping.Rivals) map[grouping.Group]Contest {
+	contests := map[grouping.Group]Contest{}
 	for _, m := range g.allMembers() {
 		if !g.stays(m) {
 			continue
@@ -71,7 +71,7 @@ func (g *Group) Contests(rivals *groups.Rivals) map[groups.Group]Contest {
 
 // Settle decides which group repeats the series of contests. pushed has the time of the last push to each of the other groups.
 // This group does not yield to those that it lacks.
-func (g *Group) Settle(contests map[groups.Group]Contest, pushed map[groups.Group]int64) {
+func (g *Group) Settle(contests map[grouping.Group]Contest, pushed map[grouping.Group]int64) {
 	g.contested = nil
 	for other, contest := range contests {
 		if g.contested == nil {
@@ -87,9 +87,9 @@ func (g *Group) Settle(contests map[groups.Group]Contest, pushed map[groups.Grou
 
 // endMarker returns a function that adds the stale marker of a member to a batch, unless another group continues its series.
 func (g *Group) endMarker(b *exposition.Batch) func(m *member, t int64) {
-	var rivals *groups.Rivals
+	var rivals *grouping.Rivals
 	if len(g.contested) > 0 {
-		rivals = groups.NewRivals(g.opts.Lists, g.Key)
+		rivals = grouping.NewRivals(g.opts.Lists, g.Key)
 	}
 	var twins Twins
 	if g.opts.Twins != nil {

@@ -1,7 +1,7 @@
 package group
 
 import (
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 )
 
 // Schedule is the time between two repeats, in milliseconds.
@@ -11,7 +11,7 @@ type Schedule int64
 // whose phase depends on the hash, so that groups are spread over the interval, and all nodes find the same times.
 func (s Schedule) After(hash uint64, t int64) int64 {
 	interval := int64(s)
-	phase := groups.Phase(hash, interval)
+	phase := grouping.Phase(hash, interval)
 	k := (t - phase) / interval
 	if at := k*interval + phase; at > t {
 		return at
@@ -37,7 +37,7 @@ func (s Schedule) timestamp(hash uint64, at moment, newest int64) int64 {
 
 // isRepeat reports whether a timestamp lies on the grid of the group with this hash.
 func (s Schedule) isRepeat(hash uint64, t int64) bool {
-	return t%int64(s) == groups.Phase(hash, int64(s))
+	return t%int64(s) == grouping.Phase(hash, int64(s))
 }
 
 // Timestamp returns the timestamp for what happens to a group now.
@@ -51,7 +51,7 @@ func (g *Group) withMethod(t int64, isPut bool, every Schedule) int64 {
 	if isPut && g.shared {
 		return t
 	}
-	for groups.MarksPut(t) != isPut || every.isRepeat(g.Hash, t) {
+	for grouping.MarksPut(t) != isPut || every.isRepeat(g.Hash, t) {
 		t++
 	}
 	return t

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -39,21 +39,21 @@ const turnsAfter = 2
 func (g *Group) takesTurns() bool { return g.returns == turnsAfter }
 
 // turns returns what the list should say about the group's processes.
-func (g *Group) turns() groups.Turns {
+func (g *Group) turns() grouping.Turns {
 	switch {
 	case !g.takesTurns() || !g.opts.ListsTurns():
-		return groups.NoTurns
+		return grouping.NoTurns
 	case g.posted:
-		return groups.TurnsWithPost
+		return grouping.TurnsWithPost
 	}
-	return groups.TurnsByPut
+	return grouping.TurnsByPut
 }
 
 // resumeTurns takes over what a saved list says about the group's processes.
-func (g *Group) resumeTurns(listed groups.Turns) {
+func (g *Group) resumeTurns(listed grouping.Turns) {
 	g.listedTurns = listed
-	if listed != groups.NoTurns {
-		g.shared, g.returns, g.posted = true, turnsAfter, listed == groups.TurnsWithPost
+	if listed != grouping.NoTurns {
+		g.shared, g.returns, g.posted = true, turnsAfter, listed == grouping.TurnsWithPost
 	}
 }
 

@@ -8,14 +8,14 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/histogram"
 
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/ingest/push/internal/check"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
 // Snapshot is what a group had at one moment. It never changes.
 type Snapshot struct {
-	Key groups.Group
+	Key grouping.Group
 	// Pushed and Failed are the times of the last accepted and the last refused push; 0 means never.
 	Pushed, Failed int64
 	// Refusal belongs to Failed. It is nil if a later push was accepted, or if this process has not seen that push.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/exposition"
-	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/ingest/relabeling"
 	"github.com/barograph-db/barograph/ingest/scrape/job"
 	"github.com/barograph-db/barograph/storage/scope"
@@ -181,7 +181,7 @@ func (v *View) keeps(h *ingest.Hasher, pushed, stored *exposition.Series, sc *sc
 }
 
 // ownSeries returns one of the series that every group has.
-func ownSeries(h *ingest.Hasher, name string, g groups.Group) *exposition.Series {
+func ownSeries(h *ingest.Hasher, name string, g grouping.Group) *exposition.Series {
 	b := labels.NewBuilder(labels.EmptyLabels())
 	for n, v := range g.Labels {
 		b.Set(n, v)
