@@ -11,8 +11,8 @@ import (
 	"github.com/alecthomas/kingpin/v2"
 	"github.com/prometheus/common/model"
 
+	"github.com/barograph-db/barograph/cluster/retentionrules"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
-	"github.com/barograph-db/barograph/cmd/barograph/retention"
 	"github.com/barograph-db/barograph/cmd/barograph/retention/general"
 	"github.com/barograph-db/barograph/storage/expiry"
 )
@@ -29,7 +29,7 @@ func retentionCommands(app *kingpin.Application) []command {
 	c.register(confirm)
 	id := confirm.Arg("id", "ID of the pending rules, as barograph retention status shows it.").Required().String()
 	show := func(s streams, method, path string, form url.Values) error {
-		var now retention.Status
+		var now retentionrules.Status
 		if err := c.do(context.Background(), method, inAPI(path), form, &now); err != nil {
 			return err
 		}
@@ -37,12 +37,14 @@ func retentionCommands(app *kingpin.Application) []command {
 		return nil
 	}
 	return []command{
-		{clause: status, run: func(s streams) error { return show(s, http.MethodGet, retention.StatusPath, nil) }},
-		{clause: confirm, run: func(s streams) error { return show(s, http.MethodPost, retention.ConfirmPath, url.Values{"id": {*id}}) }},
+		{clause: status, run: func(s streams) error { return show(s, http.MethodGet, retentionrules.StatusPath, nil) }},
+		{clause: confirm, run: func(s streams) error {
+			return show(s, http.MethodPost, retentionrules.ConfirmPath, url.Values{"id": {*id}})
+		}},
 	}
 }
 
-func printRetentionStatus(w io.Writer, s retention.Status) {
+func printRetentionStatus(w io.Writer, s retentionrules.Status) {
 	fmt.Fprintln(w, "In force:")
 	printRetentionRules(w, s.Rules, s.General)
 	if p := s.Pending; p != nil {
@@ -57,7 +59,7 @@ func printRetentionStatus(w io.Writer, s retention.Status) {
 	}
 }
 
-func printRetentionRules(w io.Writer, rules []retention.Rule, others model.Duration) {
+func printRetentionRules(w io.Writer, rules []retentionrules.Rule, others model.Duration) {
 	for i, r := range rules {
 		fmt.Fprintf(w, "  %d. %s\n", i+1, escape(r.String()))
 	}
@@ -65,27 +67,27 @@ func printRetentionRules(w io.Writer, rules []retention.Rule, others model.Durat
 }
 
 // previewRetention asks a node what retention rules would do to its cluster.
-func previewRetention(t target, rules expiry.Rules) (*retention.Preview, error) {
+func previewRetention(t target, rules expiry.Rules) (*retentionrules.Preview, error) {
 	form := url.Values{}
 	for _, r := range rules {
 		form.Add("match[]", r.Selector())
 		form.Add("keep[]", model.Duration(r.Keep()).String())
 	}
-	var p retention.Preview
-	if err := (&clusterClient{target: t, noTimeout: true}).do(context.Background(), http.MethodPost, inAPI(retention.PreviewPath), form, &p); err != nil {
+	var p retentionrules.Preview
+	if err := (&clusterClient{target: t, noTimeout: true}).do(context.Background(), http.MethodPost, inAPI(retentionrules.PreviewPath), form, &p); err != nil {
 		return nil, fmt.Errorf("preview the retention rules on %s: %w", t.address(), err)
 	}
 	return &p, nil
 }
 
-func printPreview(w io.Writer, path string, p *retention.Preview) {
+func printPreview(w io.Writer, path string, p *retentionrules.Preview) {
 	switch {
 	case p.InForce && len(p.Rules) == 0:
 		return
 	case p.InForce:
 		fmt.Fprintf(w, "%s: the retention rules are those in force:\n", path)
 	case p.Shortens:
-		fmt.Fprintf(w, "%s: warning: the retention rules delete samples sooner, %s after all nodes have them:\n", path, model.Duration(retention.Delay))
+		fmt.Fprintf(w, "%s: warning: the retention rules delete samples sooner, %s after all nodes have them:\n", path, model.Duration(retentionrules.Delay))
 	default:
 		fmt.Fprintf(w, "%s: the retention rules delete nothing sooner, and take effect when all nodes have them:\n", path)
 	}

@@ -25,7 +25,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/barograph-db/barograph/cluster/loopback"
-	"github.com/barograph-db/barograph/cmd/barograph/retention"
+	"github.com/barograph-db/barograph/cluster/retentionrules"
 	"github.com/barograph-db/barograph/querier/usage"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
@@ -271,10 +271,10 @@ func TestCostOfRules(t *testing.T) {
 		configure := func(text string) {
 			reload(nodes, text)
 			eventually(t, time.Minute, "the rules", func() bool {
-				var status struct{ Data retention.Status }
-				require.NoError(t, json.Unmarshal([]byte(ask(t, nodes[0], retention.StatusPath)), &status))
+				var status struct{ Data retentionrules.Status }
+				require.NoError(t, json.Unmarshal([]byte(ask(t, nodes[0], retentionrules.StatusPath)), &status))
 				if p := status.Data.Pending; p != nil {
-					postTo(t, nodes[0], retention.ConfirmPath+"?id="+p.ID)
+					postTo(t, nodes[0], retentionrules.ConfirmPath+"?id="+p.ID)
 				}
 				return len(status.Data.Rules) > 0 == (text != "")
 			})

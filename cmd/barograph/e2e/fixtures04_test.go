@@ -16,7 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/cmd/barograph/retention"
+	"github.com/barograph-db/barograph/cluster/retentionrules"
 )
 
 // This file has the data that release 0.4.0 was the first to write. No check may depend on the age of the fixture.
@@ -117,7 +117,7 @@ func (f fixture) checkStatesOutsideBackups(r *region) {
 	}
 }
 
-func retentionRulesOf(t *testing.T, n *regionNode) (status retention.Status) {
+func retentionRulesOf(t *testing.T, n *regionNode) (status retentionrules.Status) {
 	require.NoError(t, json.Unmarshal(dataOf(t, n.web, "/api/v1/status/retention"), &status))
 	return status
 }

@@ -8,9 +8,9 @@ import (
 	"github.com/prometheus/prometheus/model/relabel"
 
 	"github.com/barograph-db/barograph/cluster/replica/deletions"
+	"github.com/barograph-db/barograph/cluster/retentionrules"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/readers"
-	"github.com/barograph-db/barograph/cmd/barograph/retention"
 	"github.com/barograph-db/barograph/cmd/barograph/web/dashboards"
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/relabeling"
@@ -53,7 +53,7 @@ func (s *stack) reportUsage(c *usage.Counter) func(context.Context, usage.Reques
 
 // openRetention builds retention by selector.
 func (s *stack) openRetention(*scope) error {
-	opts := retention.Options{
+	opts := retentionrules.Options{
 		Peers: s.peers, State: s.states.retention, Store: s.db, General: s.retention.Longest, Now: s.clock.Now, Logger: s.logger,
 		ParseSelector: s.engine.ParseSelector,
 	}
@@ -63,7 +63,7 @@ func (s *stack) openRetention(*scope) error {
 			return err
 		}
 	}
-	k := retention.New(opts)
+	k := retentionrules.New(opts)
 	s.watchConfig(func(f *config.File) { k.Set(f.RetentionRules()) })
 	s.monitor.WatchRetention(k.Status)
 	for _, r := range k.Routes(s.cfg.Web.EnableAdminAPI) {

@@ -17,7 +17,7 @@ import (
 	writev2 "github.com/prometheus/prometheus/prompb/io/prometheus/write/v2"
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/cmd/barograph/retention"
+	"github.com/barograph-db/barograph/cluster/retentionrules"
 	"github.com/barograph-db/barograph/querier/usage"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
@@ -227,8 +227,8 @@ func TestPendingRetentionRules(t *testing.T) {
 	p := r.problem("retention-pending")
 	require.Contains(t, p.Text, `They take effect in 1d. {env="dev"} keeps 1w: 2 series lose their samples before`)
 	require.Contains(t, names(), `"a"`)
-	require.Equal(t, http.StatusUnprocessableEntity, r.status(http.MethodPost, retention.ConfirmPath+"?id=another"))
-	r.ok(http.MethodPost, retention.ConfirmPath+"?id="+strings.Fields(p.Command)[3], "")
+	require.Equal(t, http.StatusUnprocessableEntity, r.status(http.MethodPost, retentionrules.ConfirmPath+"?id=another"))
+	r.ok(http.MethodPost, retentionrules.ConfirmPath+"?id="+strings.Fields(p.Command)[3], "")
 	require.Contains(t, names(), `[{"__name__":"slo","env":"dev"}]`)
 
 	require.NoError(t, os.WriteFile(cfg.ConfigFile, []byte("barograph:\n  retention:\n    rules: [{match: slo, keep: 1y}]"), 0o600))
@@ -236,7 +236,9 @@ func TestPendingRetentionRules(t *testing.T) {
 	require.NoError(t, r.stop())
 	require.NoError(t, cfg.Storage.Retention.Set("30d,5m:1y"))
 	r = start(t, cfg)
-	eventually(t, func() bool { return strings.Contains(r.ok(http.MethodGet, retention.StatusPath, ""), `"keep":"1y"`) })
+	eventually(t, func() bool {
+		return strings.Contains(r.ok(http.MethodGet, retentionrules.StatusPath, ""), `"keep":"1y"`)
+	})
 	require.NotContains(t, names(), `"a"`, "longer rules bring nothing back")
 }
 

@@ -18,7 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/backup/restore"
-	"github.com/barograph-db/barograph/cmd/barograph/retention"
+	"github.com/barograph-db/barograph/cluster/retentionrules"
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/bulk"
 	"github.com/barograph-db/barograph/querier/usage"
@@ -167,14 +167,14 @@ func (a *aging) reconfigure(rules digitRules) {
 }
 
 // awaitRules returns the status of a node once the cluster has taken note of some rules.
-func (m *simulation) awaitRules(n *simNode, rules digitRules) (status retention.Status) {
-	same := func(have []retention.Rule) bool {
-		return slices.EqualFunc(have, rules, func(h retention.Rule, r digitRule) bool {
+func (m *simulation) awaitRules(n *simNode, rules digitRules) (status retentionrules.Status) {
+	same := func(have []retentionrules.Rule) bool {
+		return slices.EqualFunc(have, rules, func(h retentionrules.Rule, r digitRule) bool {
 			return time.Duration(h.Keep) == time.Duration(r.days)*expiry.Day && strings.ReplaceAll(h.Match, "|", "") == `{i=~"`+r.digits+`"}`
 		})
 	}
 	for end := time.Now().Add(2 * time.Minute); ; time.Sleep(time.Second) {
-		status, _ = data[retention.Status](n.running(), http.MethodGet, retention.StatusPath)
+		status, _ = data[retentionrules.Status](n.running(), http.MethodGet, retentionrules.StatusPath)
 		if p := status.Pending; len(status.Differing) == 0 && (p == nil && same(status.Rules) || p != nil && same(p.Rules) && p.Rules[0].Effect != nil) {
 			return status
 		}
@@ -214,7 +214,7 @@ func (a *aging) change(n *simNode) {
 		return
 	}
 	before := time.Now()
-	_, ok := data[retention.Status](n.running(), http.MethodPost, retention.ConfirmPath+"?id="+pending.ID)
+	_, ok := data[retentionrules.Status](n.running(), http.MethodPost, retentionrules.ConfirmPath+"?id="+pending.ID)
 	require.True(a.t, ok)
 	a.rules = rules
 	for k := range a.all {
@@ -319,7 +319,7 @@ func ageAtRandom(t *testing.T, seed uint64) {
 		require.Less(t, time.Since(a.began), 3*time.Minute, "the standby has %d samples", len(got))
 		got, _, _ = aged(standby.nodes[0].running(), a.first())
 	}
-	standby.call(http.MethodPost, retention.ConfirmPath+"?id="+standby.awaitRules(standby.nodes[0], own).Pending.ID, "")
+	standby.call(http.MethodPost, retentionrules.ConfirmPath+"?id="+standby.awaitRules(standby.nodes[0], own).Pending.ID, "")
 	confirmed := time.Now()
 
 	for round := 0; round < 8 || time.Since(a.began) < 11*time.Minute; round++ {

@@ -17,7 +17,7 @@ import (
 	"github.com/prometheus/prometheus/prompb"
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/cmd/barograph/retention"
+	"github.com/barograph-db/barograph/cluster/retentionrules"
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/admission"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
@@ -293,7 +293,7 @@ receive_relabel_configs:
 	require.EqualValues(m.t, requests, m.metric(n, `barograph_ingest_dropped_samples_total{rule="1"}`))
 	const stored = `sum(count_over_time(old{relabeled="yes"}[5d]))`
 	m.expectCount(stored, requests)
-	_, ok := data[retention.Status](n.running(), http.MethodPost, retention.ConfirmPath+"?id="+m.awaitRules(n, rules).Pending.ID)
+	_, ok := data[retentionrules.Status](n.running(), http.MethodPost, retentionrules.ConfirmPath+"?id="+m.awaitRules(n, rules).Pending.ID)
 	require.True(m.t, ok)
 	if loaded := m.observe("under overload", 10*time.Second, m.nodes); loaded.share < 0.85 {
 		m.fail("under overload: %+v", loaded)

@@ -17,9 +17,9 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/catalog"
 	"github.com/barograph-db/barograph/cluster/replica/rescue"
+	"github.com/barograph-db/barograph/cluster/retentionrules"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/problems"
-	"github.com/barograph-db/barograph/cmd/barograph/retention"
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
@@ -248,7 +248,7 @@ func (r *returns) applyRules(running []*simNode) {
 		require.NoError(r.t, n.running().node.Reload())
 	}
 	if pending := r.awaitRules(running[0], r.rules).Pending; pending != nil {
-		require.NoError(r.t, running[0].request(http.MethodPost, retention.ConfirmPath+"?id="+pending.ID, "", nil))
+		require.NoError(r.t, running[0].request(http.MethodPost, retentionrules.ConfirmPath+"?id="+pending.ID, "", nil))
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/feed"
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
-	"github.com/barograph-db/barograph/cmd/barograph/retention"
+	"github.com/barograph-db/barograph/cluster/retentionrules"
 	"github.com/barograph-db/barograph/ingest/remotewrite/sender"
 	"github.com/barograph-db/barograph/ingest/site/merge"
 	"github.com/barograph-db/barograph/ingest/standby"
@@ -33,7 +33,7 @@ type states struct {
 	// remoteWrite has what is still to be sent to each destination.
 	remoteWrite *sender.Progress
 	alerting    *state.State // of the built-in Alertmanager
-	retention   *retention.State
+	retention   *retentionrules.State
 	usage       *usage.State
 	merge       *merge.State
 }
@@ -41,14 +41,14 @@ type states struct {
 func newStates() states {
 	return states{
 		rules: ledger.New(), standby: standby.NewState(), deletions: &feed.Deletions{}, backup: backup.NewState(), remoteWrite: sender.NewProgress(),
-		alerting: state.New(), retention: retention.NewState(), usage: &usage.State{}, merge: &merge.State{},
+		alerting: state.New(), retention: retentionrules.NewState(), usage: &usage.State{}, merge: &merge.State{},
 	}
 }
 
 func (s states) byName() map[string]consensus.State {
 	return map[string]consensus.State{
 		ledger.Name: s.rules, standby.StateName: s.standby, feed.DeletionsName: s.deletions, backup.StateName: s.backup,
-		sender.StateName: s.remoteWrite, state.Name: s.alerting, retention.StateName: s.retention, usage.StateName: s.usage,
+		sender.StateName: s.remoteWrite, state.Name: s.alerting, retentionrules.StateName: s.retention, usage.StateName: s.usage,
 		merge.StateName: s.merge,
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster"
-	"github.com/barograph-db/barograph/cmd/barograph/retention"
+	"github.com/barograph-db/barograph/cluster/retentionrules"
 	"github.com/barograph-db/barograph/ingest/relabeling"
 )
 
@@ -37,7 +37,9 @@ func (m *Monitor) WatchRelabeling(rules func() *relabeling.Rules, starved func(*
 }
 
 // WatchRetention adds the problems of retention by selector.
-func (m *Monitor) WatchRetention(status func() retention.Status) { m.retentionStatus.Store(&status) }
+func (m *Monitor) WatchRetention(status func() retentionrules.Status) {
+	m.retentionStatus.Store(&status)
+}
 
 // starvation is the result of the last search for dropped metrics.
 type starvation struct {
@@ -113,7 +115,7 @@ func (l *list) retentionRules() {
 }
 
 // describeLosses describes the rules that expire samples at once, or may.
-func describeLosses(rules []retention.Rule) string {
+func describeLosses(rules []retentionrules.Rule) string {
 	var texts []string
 	for _, r := range rules {
 		if e := r.Effect; e == nil || e.Series > 0 || e.AtLeast {

@@ -11,7 +11,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/consensus"
 	"github.com/barograph-db/barograph/cluster/discover"
 	"github.com/barograph-db/barograph/cluster/fitness"
-	"github.com/barograph-db/barograph/cmd/barograph/retention"
+	"github.com/barograph-db/barograph/cluster/retentionrules"
 	"github.com/barograph-db/barograph/cmd/barograph/web/access"
 	"github.com/barograph-db/barograph/ingest/push"
 	"github.com/barograph-db/barograph/ingest/remotewrite/sender"
@@ -66,7 +66,7 @@ type Monitor struct {
 
 	alertmanager      atomic.Pointer[func() alertmanager.Status]
 	remoteWriteStatus atomic.Pointer[func() sender.Overview]
-	retentionStatus   atomic.Pointer[func() retention.Status]
+	retentionStatus   atomic.Pointer[func() retentionrules.Status]
 	relabel           atomic.Pointer[relabelState]
 
 	replay       atomic.Pointer[storage.ReplayProgress]

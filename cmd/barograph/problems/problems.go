@@ -10,7 +10,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/backup"
 	"github.com/barograph-db/barograph/cluster/links"
 	"github.com/barograph-db/barograph/cluster/replica/horizon"
-	"github.com/barograph-db/barograph/cmd/barograph/retention"
+	"github.com/barograph-db/barograph/cluster/retentionrules"
 	"github.com/barograph-db/barograph/ingest/remotewrite/sender"
 	"github.com/barograph-db/barograph/querier/plan"
 	"github.com/barograph-db/barograph/storage"
@@ -102,7 +102,7 @@ type Known struct {
 	Archive bool
 	// Replay is nil unless this node is replaying its write-ahead log.
 	Replay    *storage.ReplayProgress
-	Retention retention.Status
+	Retention retentionrules.Status
 }
 
 // Span is a time range. A zero time leaves that end open.

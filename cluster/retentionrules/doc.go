@@ -1,4 +1,4 @@
-// Package retention makes the nodes of a cluster agree on retention by selector, and makes a mistake in its rules harmless.
+// Package retentionrules makes the nodes of a cluster agree on retention by selector, and makes a mistake in its rules harmless.
 //
 //	each node    publishes the ID of the rules in its configuration, by gossip
 //	the leader   decides, and commits a new expiry.Policy through Raft:
@@ -23,4 +23,4 @@
 // it too, and so that the backup does not take expired samples for lost ones.
 //
 // Keeper.Run may be called once. All other methods may be called concurrently.
-package retention
+package retentionrules
