@@ -12,7 +12,7 @@ import (
 
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/problems"
-	"github.com/barograph-db/barograph/cmd/barograph/retention/general"
+	"github.com/barograph-db/barograph/cmd/barograph/retention"
 	"github.com/barograph-db/barograph/ingest/relabeling"
 	"github.com/barograph-db/barograph/storage/base/yamlfile"
 )
@@ -151,7 +151,7 @@ func (c *configCheck) retention(s streams, path string, f *config.File) error {
 		longest = max(longest, time.Duration(preview.General))
 	}
 	if err = f.CheckRetentionRules(longest); err == nil {
-		preview.General = model.Duration(general.Longest(inForce.Times, &settings))
+		preview.General = model.Duration(retention.Longest(inForce.Times, &settings))
 		printPreview(s.out, path, preview)
 	}
 	return err

@@ -13,7 +13,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/retentionrules"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
-	"github.com/barograph-db/barograph/cmd/barograph/retention/general"
+	"github.com/barograph-db/barograph/cmd/barograph/retention"
 	"github.com/barograph-db/barograph/storage/expiry"
 )
 
@@ -117,10 +117,10 @@ func retentionInForce(t target) (config.RetentionConfirmation, error) {
 // shorterRetention returns a warning if the settings keep less than a node does now, and "" otherwise.
 func shorterRetention(inForce config.RetentionConfirmation, s *config.RetentionSettings) string {
 	var changes []string
-	if general.Shortens(inForce.Times, s) {
+	if retention.Shortens(inForce.Times, s) {
 		times := config.RetentionTimes{Raw: s.Time.Winner.Value, Tiers: s.Tiers.Winner.Value}
 		changes = append(changes, fmt.Sprintf("the retention of %s is shorter than the %s in force, so older samples are deleted or downsampled %s after a restart",
-			times, inForce.Times, model.Duration(general.Delay)))
+			times, inForce.Times, model.Duration(retention.Delay)))
 	}
 
 	// A percentage can't be compared with bytes here, so a change from one to the other counts as smaller.

@@ -24,7 +24,7 @@ import (
 	"github.com/barograph-db/barograph/cmd/barograph/problems"
 	"github.com/barograph-db/barograph/cmd/barograph/process/datadir"
 	"github.com/barograph-db/barograph/cmd/barograph/process/gctuner"
-	"github.com/barograph-db/barograph/cmd/barograph/retention/general"
+	"github.com/barograph-db/barograph/cmd/barograph/retention"
 	"github.com/barograph-db/barograph/cmd/barograph/web/access"
 	"github.com/barograph-db/barograph/cmd/barograph/web/page"
 	"github.com/barograph-db/barograph/cmd/barograph/web/server"
@@ -67,7 +67,7 @@ type Node struct {
 	trust         *trust.Store // nil on a standalone node
 	web           *webconfig.Store
 	guard         *access.Guard
-	retention     *general.Keeper // has the retention in force, which may not be that of options
+	retention     *retention.Keeper // has the retention in force, which may not be that of options
 	page          http.Handler
 	external      *url.URL // where the node is reached
 	listeners     []net.Listener
@@ -154,7 +154,7 @@ func newNode(cfg Config, all registry) (_ *Node, err error) {
 	if err := n.readVersion(); err != nil {
 		return nil, fmt.Errorf("--storage.path=%s: %w", cfg.Storage.Path, err)
 	}
-	n.retention = general.New(general.Options{FS: n.disk, Dir: cfg.Storage.Path, Cluster: cfg.Cluster.Name, Clock: clock, Logger: n.logger})
+	n.retention = retention.New(retention.Options{FS: n.disk, Dir: cfg.Storage.Path, Cluster: cfg.Cluster.Name, Clock: clock, Logger: n.logger})
 	n.scopes = access.LoadScopes(n.disk, cfg.Storage.Path)
 	prepared, err := n.loadFile()
 	loadErr := err

@@ -15,7 +15,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/replica/rescue"
 	"github.com/barograph-db/barograph/cluster/upgrade"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
-	"github.com/barograph-db/barograph/cmd/barograph/retention/general"
+	"github.com/barograph-db/barograph/cmd/barograph/retention"
 	"github.com/barograph-db/barograph/ingest/replication/outbox"
 	"github.com/barograph-db/barograph/ingest/share"
 	"github.com/barograph-db/barograph/querier/plan"
@@ -38,7 +38,7 @@ type Options struct {
 	// File returns the configuration in force.
 	File func() *config.File
 	// Retention returns the state of the general retention.
-	Retention func() general.Status
+	Retention func() retention.Status
 	// Standby returns how far the cluster has replicated its region, or nil if it follows none.
 	Standby func() *cluster.StandbyStatus
 	// Upgrade returns the state of the last upgrade, or nil if it is not known yet.

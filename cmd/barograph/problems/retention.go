@@ -7,7 +7,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
-	"github.com/barograph-db/barograph/cmd/barograph/retention/general"
+	"github.com/barograph-db/barograph/cmd/barograph/retention"
 )
 
 // The conditions of the general retention. The first line of their Text is the retention in force.
@@ -24,7 +24,7 @@ const (
 )
 
 // retentionConditions returns the differences between the settings and the retention in force.
-func retentionConditions(s general.Status) (all []cluster.HealthCondition) {
+func retentionConditions(s retention.Status) (all []cluster.HealthCondition) {
 	add := func(id, detail string, count int64) {
 		all = append(all, cluster.HealthCondition{ID: id, Text: s.InForce.String() + "\n" + detail, Count: count})
 	}
@@ -36,7 +36,7 @@ func retentionConditions(s general.Status) (all []cluster.HealthCondition) {
 	}
 	if p := s.Pending; p != nil {
 		days := "that are older than that"
-		if p.Loss != (general.Loss{}) {
+		if p.Loss != (retention.Loss{}) {
 			days = fmt.Sprintf("from %s to %s", p.Loss.From.Format(time.DateOnly), p.Loss.To.Format(time.DateOnly))
 		}
 		add(retentionShortened, p.Times.String()+"\n"+days, max(int64(p.Remaining.Round(time.Minute).Minutes()), 1))

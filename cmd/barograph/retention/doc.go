@@ -1,4 +1,4 @@
-// Package general decides which general retention is in force on a node: the times and the size that apply to all series. Its
+// Package retention decides which general retention is in force on a node: the times and the size that apply to all series. Its
 // rule is that leaving a setting out deletes nothing.
 //
 //	flags and file ───────┐
@@ -21,4 +21,4 @@
 //
 // A node calls New, Configure, Open, Announce, Join, Run and Close in this order. Configure and the methods that read may be
 // called at any time.
-package general
+package retention
