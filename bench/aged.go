@@ -231,7 +231,7 @@ func (a *agedStore) digestsOf(ctx context.Context, s *server) (_ []series.Digest
 	}
 	total := make([]series.Digest, a.shards)
 	for _, period := range a.history.Periods() {
-		digests, err := db.Digests(ctx, storage.DigestQuery{Shards: shards, Mint: period.Mint, Maxt: period.Maxt, Slot: period.Maxt - period.Mint + 1})
+		digests, err := db.Digests(ctx, series.DigestQuery{Shards: shards, Mint: period.Mint, Maxt: period.Maxt, Slot: period.Maxt - period.Mint + 1})
 		if err != nil {
 			return nil, err
 		}

@@ -46,7 +46,7 @@ func TestCorrect(t *testing.T) {
 			require.Error(t, db.Correct(ctx, 5, []byte("malformed")))
 
 			everything := series.Selector{Mint: longAgo, Maxt: longAgo + 5, SkipChunks: true}
-			query := DigestQuery{Shards: &series.ShardSet{Bits: DefaultShardBits}, Mint: midnight, Maxt: midnight + dayMillis - 1, Slot: dayMillis}
+			query := series.DigestQuery{Shards: &series.ShardSet{Bits: DefaultShardBits}, Mint: midnight, Maxt: midnight + dayMillis - 1, Slot: dayMillis}
 			for shard := range 1 << DefaultShardBits {
 				query.Shards.Add(series.Shard(shard))
 			}

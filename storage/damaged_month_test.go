@@ -8,6 +8,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/storage/integrity"
 	"github.com/barograph-db/barograph/storage/keys"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -15,7 +16,7 @@ import (
 func TestCorruptHeaderOfAMonthIsReportedForAllItsDays(t *testing.T) {
 	var reported []series.Span
 	fs, opts := vfs.NewMem(), dueBy(december)
-	opts.Events.Damaged = func(d DamageInfo) { reported = append(reported, series.Span{Mint: d.Mint, Maxt: d.Maxt}) }
+	opts.Events.Damaged = func(d integrity.Damage) { reported = append(reported, series.Span{Mint: d.Mint, Maxt: d.Maxt}) }
 	db := run(t, fs, opts)
 	db.backfill(t, encoded(t, named("lasting"), floats(midnight, december, 60_000), 0))
 

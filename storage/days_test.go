@@ -12,6 +12,7 @@ import (
 	"github.com/barograph-db/barograph/storage/block"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/expiry"
+	"github.com/barograph-db/barograph/storage/integrity"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -20,7 +21,7 @@ const movedSeries, movedDays = 4, 5
 // movedMonth returns a DB with some days of a downsampled month, in one part for the even series and one for the odd ones.
 func movedMonth(t *testing.T) *DB {
 	opts := Options{Tiers: fiveMinutes(century)}
-	opts.Events.Damaged = func(i DamageInfo) { t.Errorf("part %s counts as damaged", i.Part) }
+	opts.Events.Damaged = func(i integrity.Damage) { t.Errorf("part %s counts as damaged", i.Part) }
 	db := run(t, vfs.NewMem(), opts).DB
 	for rest := range 2 {
 		_, err := db.Backfill(t.Context(), someDays(movedSeries, midnight, movedDays, time.Minute, func(i int) bool { return i%2 == rest }), nil)

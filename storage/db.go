@@ -21,6 +21,7 @@ import (
 	"github.com/barograph-db/barograph/storage/changes"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/head"
+	"github.com/barograph-db/barograph/storage/integrity"
 	"github.com/barograph-db/barograph/storage/keys"
 	"github.com/barograph-db/barograph/storage/summaries"
 	"github.com/barograph-db/barograph/storage/wal"
@@ -70,7 +71,7 @@ type DB struct {
 	created       bool // the store was created by this Open
 	replayed      bool // Open found series in the log
 	quarantine    quarantine
-	loss          Loss // the verdict of Open
+	loss          integrity.Loss // the verdict of Open
 	generation    generation
 	// undecodable is set if a record of the log had a valid checksum, but could not be decoded.
 	undecodable atomic.Bool
@@ -96,7 +97,7 @@ type DB struct {
 	// limitReached is Extent.LimitReached.
 	limitReached atomic.Int64
 	// lostParts does not change after Open.
-	lostParts []LostPart
+	lostParts []integrity.LostPart
 	// mixedWidths says that any part may have downsampled histograms of any width: the format has withWidths.
 	mixedWidths atomic.Bool
 	// hasDoubtfulManifest says that Open has found a manifest that may have been cut short.

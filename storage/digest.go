@@ -13,27 +13,10 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// DigestQuery requests digests of some shards for a time range.
-type DigestQuery struct {
-	Shards *series.ShardSet
-	// Mint and Maxt are inclusive, in milliseconds.
-	Mint, Maxt int64
-	// Slot is the length of the slots that the range is divided into, beginning at Mint, in milliseconds.
-	Slot int64
-}
-
-// Slots returns the number of slots; the last one may be shorter.
-func (q *DigestQuery) Slots() int {
-	if q.Mint > q.Maxt {
-		return 0
-	}
-	return int((q.Maxt-q.Mint)/q.Slot) + 1
-}
-
 // Digests returns a digest for each slot of each shard; those of the set's first shard come first. A digest depends only on
 // the samples that a reader would get: not on where they are stored or how they are encoded, and not on deleted ones. Only
 // some series are in memory at a time.
-func (db *DB) Digests(ctx context.Context, q DigestQuery) ([]series.Digest, error) {
+func (db *DB) Digests(ctx context.Context, q series.DigestQuery) ([]series.Digest, error) {
 	if q.Shards == nil || q.Slot <= 0 || q.Maxt-q.Mint < 0 && q.Mint <= q.Maxt {
 		return nil, errors.New("a digest query needs shards, a slot and a time range")
 	}
@@ -58,7 +41,7 @@ const digestBytes = 32 << 20
 
 // digesting is a call of Digests in progress.
 type digesting struct {
-	query    DigestQuery
+	query    series.DigestQuery
 	slots    int
 	place    []int32 // index of each shard in the set
 	digests  []series.Digest

@@ -26,7 +26,7 @@ func allShards(bits uint8) *series.ShardSet {
 
 func digests(t testing.TB, db *DB, mint, maxt int64, bits uint8) []series.Digest {
 	t.Helper()
-	ds, err := db.Digests(t.Context(), DigestQuery{Shards: allShards(bits), Mint: mint, Maxt: maxt, Slot: testSlot})
+	ds, err := db.Digests(t.Context(), series.DigestQuery{Shards: allShards(bits), Mint: mint, Maxt: maxt, Slot: testSlot})
 	require.NoError(t, err)
 	return ds
 }
@@ -147,7 +147,7 @@ func TestDigestsAddUp(t *testing.T) {
 	some := &series.ShardSet{Bits: 2}
 	some.Add(1)
 	some.Add(3)
-	got, err := db.Digests(t.Context(), DigestQuery{Shards: some, Mint: mint, Maxt: maxt, Slot: testSlot})
+	got, err := db.Digests(t.Context(), series.DigestQuery{Shards: some, Mint: mint, Maxt: maxt, Slot: testSlot})
 	require.NoError(t, err)
 	require.Equal(t, append(append([]series.Digest{}, coarse[slots:2*slots]...), coarse[3*slots:]...), got)
 }
@@ -169,7 +169,7 @@ func TestDigestsSelectFewSeriesAtOnce(t *testing.T) {
 	testenv.NoRace(t)
 	db := run(t, vfs.NewMem(), Options{Retention: century}).DB
 	put(t, db, row(define(t, db, 200_000), dayStart, 1))
-	q := DigestQuery{Shards: allShards(8), Mint: dayStart, Maxt: dayStart + 1, Slot: testSlot}
+	q := series.DigestQuery{Shards: allShards(8), Mint: dayStart, Maxt: dayStart + 1, Slot: testSlot}
 	for range 2 {
 		for _, taken := range pageSizes(t, db, series.Selector{Mint: q.Mint, Maxt: q.Maxt, Shards: q.Shards}, digestBytes) {
 			require.Positive(t, taken)

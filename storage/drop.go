@@ -10,20 +10,13 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// Holdings are the shards that have samples in parts of a DB.
-type Holdings struct {
-	Shards *series.ShardSet
-	// Before distinguishes the current parts from later ones: see DropShards.
-	Before uint32
-}
-
 // Holdings returns the shards that have samples in parts. Samples in the head are in a part after the flush of their slot.
-func (db *DB) Holdings(ctx context.Context) (Holdings, error) {
+func (db *DB) Holdings(ctx context.Context) (series.Holdings, error) {
 	if err := db.beginMaintenance(); err != nil {
-		return Holdings{}, err
+		return series.Holdings{}, err
 	}
 	defer db.maintenance.Unlock()
-	h := Holdings{Shards: &series.ShardSet{Bits: db.ShardBits()}, Before: db.maintenance.nextSeq}
+	h := series.Holdings{Shards: &series.ShardSet{Bits: db.ShardBits()}, Before: db.maintenance.nextSeq}
 	for _, p := range db.parts.snapshot() {
 		if err := ctx.Err(); err != nil {
 			return h, err

@@ -8,6 +8,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/barograph-db/barograph/storage/changes"
+	"github.com/barograph-db/barograph/storage/integrity"
 	"github.com/barograph-db/barograph/storage/keys"
 	"github.com/barograph-db/barograph/storage/wal"
 )
@@ -30,7 +31,7 @@ func (db *DB) recoverJournal(r *changes.Recovery, next recordFunc) recordFunc {
 
 // openJournal continues the journal that the replay has recovered, or else the one that resumeWrites has found. If the data
 // directory has lost anything, it begins a new one, so that readers compare their samples.
-func (db *DB) openJournal(recovered *changes.Journal, loss Loss) {
+func (db *DB) openJournal(recovered *changes.Journal, loss integrity.Loss) {
 	intact := !loss.Synced() && !db.created
 
 	switch {

@@ -8,91 +8,41 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/barograph-db/barograph/storage/changes"
+	"github.com/barograph-db/barograph/storage/integrity"
 	"github.com/barograph-db/barograph/storage/wal"
 )
 
 const (
-	// LossFile in the data directory keeps a loss until DB.ForgetLoss is called, because opening destroys the evidence.
-	LossFile = "samples-lost"
 	// unsyncedFile exists while the WAL may have acknowledged records that are not on disk.
 	unsyncedFile = "unsynced"
 	// walEndFile has walEnd from a clean stop until the next start. A WAL that was cut short would otherwise look like one after a crash.
 	walEndFile = "wal-end"
 )
 
-// Loss is the verdict of Open on what a data directory has lost. A directory that was rolled back as a whole looks intact: see
-// DB.SyncedStamp.
-type Loss uint8
-
-// The verdicts. Their values are stored.
-const (
-	NoLoss Loss = iota
-	// TornTail means that the WAL ends with an incomplete record, which was not acknowledged. That is normal after a crash.
-	TornTail
-	// UnsyncedTail means that the process has crashed in a mode of the WAL that acknowledges records before they are on disk.
-	UnsyncedTail
-	// SnapshotRestored means that the store is that of a snapshot: see DB.Restored.
-	SnapshotRestored
-	WALCorrupt
-	WALMissing
-	StoreOutdated
-	StoreMissing
-	// UnknownLoss means that LossFile can't be read.
-	UnknownLoss
-	// SnapshotIncomplete means that the store is that of a snapshot whose node had lost samples: see DB.InheritLoss.
-	SnapshotIncomplete
-)
-
-// Synced reports whether samples may be gone that had been on disk.
-func (l Loss) Synced() bool { return l > UnsyncedTail }
-
-// String returns the cause as a clause.
-func (l Loss) String() string {
-	switch l {
-	case NoLoss:
-		return "nothing was lost"
-	case TornTail, UnsyncedTail:
-		return "the last writes may not have reached the disk"
-	case SnapshotRestored:
-		return "the store was restored from a snapshot"
-	case WALCorrupt:
-		return "the write-ahead log had corrupt records"
-	case WALMissing:
-		return "the write-ahead log was missing, cut short or older than the store"
-	case StoreOutdated:
-		return "the store was older than the rest of the data directory"
-	case StoreMissing:
-		return "the store was missing"
-	case SnapshotIncomplete:
-		return "the store came from a snapshot that lacked samples"
-	}
-	return "the record of the cause is corrupt"
-}
-
 // Loss returns what Open has found to be lost, including an earlier loss for which ForgetLoss was not called.
-func (db *DB) Loss() Loss { return db.loss }
+func (db *DB) Loss() integrity.Loss { return db.loss }
 
 // ForgetLoss records that the loss has been taken care of, so that the next Open does not report it.
-func (db *DB) ForgetLoss() error { return removeSideFile(db.opts.FS, db.path(LossFile)) }
+func (db *DB) ForgetLoss() error { return removeSideFile(db.opts.FS, db.path(integrity.LossFile)) }
 
 // InheritLoss records that the snapshot from which the store comes had lost samples. It must directly follow Open.
 func (db *DB) InheritLoss() error {
-	db.loss = SnapshotIncomplete
-	return writeSideFile(db.opts.FS, db.path(LossFile), uint64(db.loss))
+	db.loss = integrity.SnapshotIncomplete
+	return writeSideFile(db.opts.FS, db.path(integrity.LossFile), uint64(db.loss))
 }
 
 // RecordedLoss returns the loss in the LossFile of a data directory, which may be open. That is never a tail, or SnapshotRestored.
-func RecordedLoss(fs vfs.FS, dir string) Loss {
-	path := fs.PathJoin(dir, LossFile)
+func RecordedLoss(fs vfs.FS, dir string) integrity.Loss {
+	path := fs.PathJoin(dir, integrity.LossFile)
 	if _, err := fs.Stat(path); err != nil {
-		return NoLoss
+		return integrity.NoLoss
 	}
 
 	number, err := readSideFile(fs, path)
-	if err != nil || number > uint64(SnapshotIncomplete) {
-		return UnknownLoss
+	if err != nil || number > uint64(integrity.SnapshotIncomplete) {
+		return integrity.UnknownLoss
 	}
-	return Loss(number)
+	return integrity.Loss(number)
 }
 
 // replayEvidence is what a replay has found out about the WAL.
@@ -102,7 +52,7 @@ type replayEvidence struct {
 }
 
 // detectLoss returns what the data directory has lost since it was last open.
-func (db *DB) detectLoss(found replayEvidence) Loss {
+func (db *DB) detectLoss(found replayEvidence) integrity.Loss {
 	restoredAt, err := db.Restored()
 	isRestored := err != nil || !restoredAt.IsZero()
 
@@ -121,29 +71,29 @@ func (db *DB) detectLoss(found replayEvidence) Loss {
 
 	switch {
 	case isRestored:
-		return SnapshotRestored
+		return integrity.SnapshotRestored
 	case db.created && (storeBehind || lastSegment > 0):
-		return StoreMissing
+		return integrity.StoreMissing
 	case storeBehind, db.hasDoubtfulManifest:
-		return StoreOutdated
+		return integrity.StoreOutdated
 	case lacksSegments, lacksImport, isCutShort:
-		return WALMissing
+		return integrity.WALMissing
 	case found.corrupt:
-		return WALCorrupt
+		return integrity.WALCorrupt
 	case wasUnsynced:
-		return UnsyncedTail
+		return integrity.UnsyncedTail
 	case found.torn:
-		return TornTail
+		return integrity.TornTail
 	}
-	return NoLoss
+	return integrity.NoLoss
 }
 
 // recordLoss saves a verdict, and then makes the data directory consistent, so that the same loss is not detected again.
-func (db *DB) recordLoss(loss Loss) {
+func (db *DB) recordLoss(loss integrity.Loss) {
 	fs := db.opts.FS
 	db.loss = max(loss, RecordedLoss(fs, db.dir))
-	if loss > SnapshotRestored { // A snapshot has a file of its own.
-		db.background("record the loss of samples", writeSideFile(fs, db.path(LossFile), uint64(db.loss)))
+	if loss > integrity.SnapshotRestored { // A snapshot has a file of its own.
+		db.background("record the loss of samples", writeSideFile(fs, db.path(integrity.LossFile), uint64(db.loss)))
 	}
 
 	if loss.Synced() {

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/storage/changes"
+	"github.com/barograph-db/barograph/storage/integrity"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 	"github.com/barograph-db/barograph/storage/storagetest/crashfs"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
@@ -34,24 +35,24 @@ func TestLossVerdict(t *testing.T) {
 		work     func(*testing.T, *running) // after the earlier copy was taken
 		deleted  []string
 		outdated string
-		want     Loss
+		want     integrity.Loss
 	}{
-		"intact":                      {work: flush, want: NoLoss},
-		"no WAL":                      {deleted: []string{"data/wal"}, want: WALMissing},
-		"no WAL after a flush":        {work: flush, deleted: []string{"data/wal"}, want: WALMissing},
-		"WAL from before a flush":     {work: flush, outdated: "data/wal", want: WALMissing},
-		"WAL from before an import":   {work: backfill, outdated: "data/wal", want: WALMissing},
-		"no store":                    {deleted: []string{"data/store"}, want: StoreMissing},
-		"neither store nor WAL":       {deleted: []string{"data/store", "data/wal"}, want: StoreMissing},
-		"store from before a flush":   {work: flush, outdated: "data/store", want: StoreOutdated},
-		"store from before an import": {work: backfill, outdated: "data/store", want: StoreOutdated},
-		"store that the WAL covers":   {outdated: "data/store", want: NoLoss},
-		"undecodable frame":           {work: logGarbage, want: WALCorrupt},
+		"intact":                      {work: flush, want: integrity.NoLoss},
+		"no WAL":                      {deleted: []string{"data/wal"}, want: integrity.WALMissing},
+		"no WAL after a flush":        {work: flush, deleted: []string{"data/wal"}, want: integrity.WALMissing},
+		"WAL from before a flush":     {work: flush, outdated: "data/wal", want: integrity.WALMissing},
+		"WAL from before an import":   {work: backfill, outdated: "data/wal", want: integrity.WALMissing},
+		"no store":                    {deleted: []string{"data/store"}, want: integrity.StoreMissing},
+		"neither store nor WAL":       {deleted: []string{"data/store", "data/wal"}, want: integrity.StoreMissing},
+		"store from before a flush":   {work: flush, outdated: "data/store", want: integrity.StoreOutdated},
+		"store from before an import": {work: backfill, outdated: "data/store", want: integrity.StoreOutdated},
+		"store that the WAL covers":   {outdated: "data/store", want: integrity.NoLoss},
+		"undecodable frame":           {work: logGarbage, want: integrity.WALCorrupt},
 	} {
 		t.Run(name, func(t *testing.T) {
 			disk := crashfs.New()
 			db := run(t, disk, Options{Retention: century})
-			require.Equal(t, NoLoss, db.Loss())
+			require.Equal(t, integrity.NoLoss, db.Loss())
 			writeMinute(t, db, 0)
 			earlier := afterPowerLoss(disk)
 			writeMinute(t, db, 1)
@@ -78,11 +79,11 @@ func TestLossVerdict(t *testing.T) {
 			written, _ := reader.since(t, db)
 			require.Equal(t, c.want.Synced(), changes.Unknown(written))
 
-			if c.want == WALCorrupt { // The record stays until the next checkpoint.
+			if c.want == integrity.WALCorrupt { // The record stays until the next checkpoint.
 				flush(t, db)
 			}
 			require.NoError(t, db.ForgetLoss())
-			require.Equal(t, NoLoss, run(t, afterPowerLoss(disk), Options{Retention: century}).Loss())
+			require.Equal(t, integrity.NoLoss, run(t, afterPowerLoss(disk), Options{Retention: century}).Loss())
 		})
 	}
 }
@@ -109,16 +110,16 @@ func TestTruncatedWALAfterACleanStop(t *testing.T) {
 		if size != removed {
 			files[last] = whole[:size]
 		}
-		want := WALMissing
+		want := integrity.WALMissing
 		if size == len(whole) {
-			want = NoLoss
+			want = integrity.NoLoss
 		}
 
 		disk := diskOf(t, files)
 		db := run(t, disk, Options{Retention: century})
 		require.Equal(t, want, db.Loss(), "with %d of %d bytes", size, len(whole))
 		require.NoError(t, db.ForgetLoss())
-		require.Equal(t, NoLoss, run(t, diskOf(t, filesOf(t, disk, "data")), Options{Retention: century}).Loss(), "it is reported once")
+		require.Equal(t, integrity.NoLoss, run(t, diskOf(t, filesOf(t, disk, "data")), Options{Retention: century}).Loss(), "it is reported once")
 	}
 }
 
@@ -173,27 +174,27 @@ func TestUnsyncedWAL(t *testing.T) {
 
 		crashed := run(t, afterPowerLoss(disk), opts)
 		require.Empty(t, readAll(t, crashed.DB))
-		require.Equal(t, UnsyncedTail, crashed.Loss())
+		require.Equal(t, integrity.UnsyncedTail, crashed.Loss())
 
 		time.Sleep(offSyncInterval)
 		require.False(t, crashed.Knows(db.SyncedStamp()))
 		db.stop()
-		require.Equal(t, NoLoss, run(t, afterPowerLoss(disk), opts).Loss())
+		require.Equal(t, integrity.NoLoss, run(t, afterPowerLoss(disk), opts).Loss())
 	})
 }
 
 func TestSideFileFormat(t *testing.T) {
 	fs := vfs.NewMem()
-	require.NoError(t, writeSideFile(fs, "/"+LossFile, uint64(WALCorrupt)))
-	content, err := readAtMost(fs, "/"+LossFile, sideFileBytes)
+	require.NoError(t, writeSideFile(fs, "/"+integrity.LossFile, uint64(integrity.WALCorrupt)))
+	content, err := readAtMost(fs, "/"+integrity.LossFile, sideFileBytes)
 	require.NoError(t, err)
 	require.Equal(t, "\x01\x00\x00\x00\x00\x00\x00\x00\x04\xf6\x1f\xc4\xf4", string(content))
 
-	f, err := fs.OpenReadWrite("/"+LossFile, vfs.WriteCategoryUnspecified)
+	f, err := fs.OpenReadWrite("/"+integrity.LossFile, vfs.WriteCategoryUnspecified)
 	require.NoError(t, err)
 	const lastByteOfNumber = 8
-	_, err = f.WriteAt([]byte{byte(NoLoss)}, lastByteOfNumber)
+	_, err = f.WriteAt([]byte{byte(integrity.NoLoss)}, lastByteOfNumber)
 	require.NoError(t, err)
 	require.NoError(t, f.Close())
-	require.Equal(t, UnknownLoss, RecordedLoss(fs, "/"))
+	require.Equal(t, integrity.UnknownLoss, RecordedLoss(fs, "/"))
 }

@@ -12,6 +12,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/atomicfs"
+
+	"github.com/barograph-db/barograph/storage/integrity"
 )
 
 // errManifest marks errors about a corrupt manifest, the file with the list of the store's tables.
@@ -77,7 +79,7 @@ func (db *DB) distrustOldManifest() error {
 		return nil
 	}
 	db.hasDoubtfulManifest = true
-	return writeSideFile(fs, db.path(LossFile), uint64(max(StoreOutdated, RecordedLoss(fs, db.dir))))
+	return writeSideFile(fs, db.path(integrity.LossFile), uint64(max(integrity.StoreOutdated, RecordedLoss(fs, db.dir))))
 }
 
 // errNewManifest means that Pebble has replaced the manifest after its marker was read.

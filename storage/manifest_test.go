@@ -9,6 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/storage/integrity"
 	"github.com/barograph-db/barograph/storage/storagetest/crashfs"
 )
 
@@ -175,7 +176,7 @@ func TestTruncatedManifestOfAnEarlierRelease(t *testing.T) {
 	delete(files, "data/store/"+sizeFile)
 
 	intact := diskOf(t, files)
-	require.Equal(t, NoLoss, run(t, intact, Options{Retention: century}).Loss())
+	require.Equal(t, integrity.NoLoss, run(t, intact, Options{Retention: century}).Loss())
 	require.Contains(t, filesOf(t, intact, "data"), "data/store/"+sizeFile)
 
 	const path = "data/store/MANIFEST-000001"
@@ -183,7 +184,7 @@ func TestTruncatedManifestOfAnEarlierRelease(t *testing.T) {
 	disk := diskOf(t, files)
 	for range 2 {
 		db = run(t, disk, Options{Retention: century})
-		require.Equal(t, StoreOutdated, db.Loss())
+		require.Equal(t, integrity.StoreOutdated, db.Loss())
 		db.stop()
 	}
 }

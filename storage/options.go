@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/barograph-db/barograph/storage/base/wallclock"
+	"github.com/barograph-db/barograph/storage/integrity"
 	"github.com/barograph-db/barograph/storage/wal"
 )
 
@@ -110,20 +111,11 @@ type Events struct {
 	// Retained is called for each part dropped by retention.
 	Retained func(part string)
 	// Damaged is called for each read that finds a corrupt part.
-	Damaged func(DamageInfo)
+	Damaged func(integrity.Damage)
 	// Unprocessed is called for each series that a flush or a merge could not process, and has kept as it is.
 	Unprocessed func(UnprocessedInfo)
 	// Restored is called when chunks of a damaged scratch file were restored from the log, with the error of the failed read.
 	Restored func(cause error)
-}
-
-// DamageInfo describes a corrupt part.
-type DamageInfo struct {
-	// Part is its name, as for SetAside.
-	Part string
-	// Mint and Maxt are the time range in which it may have samples, inclusive, in milliseconds.
-	Mint, Maxt int64
-	Err        error
 }
 
 // ReplayInfo describes the replay at start.

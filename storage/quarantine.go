@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/barograph-db/barograph/storage/block"
+	"github.com/barograph-db/barograph/storage/integrity"
 	"github.com/barograph-db/barograph/storage/keys"
 )
 
@@ -26,7 +27,7 @@ func (db *DB) Created() bool { return db.created }
 // damaged reports a damaged part.
 func (db *DB) damaged(m block.Meta, err error) {
 	if f := db.opts.Events.Damaged; f != nil {
-		f(DamageInfo{Part: m.Part.String(), Mint: m.MinT, Maxt: m.MaxT, Err: err})
+		f(integrity.Damage{Part: m.Part.String(), Mint: m.MinT, Maxt: m.MaxT, Err: err})
 	}
 }
 

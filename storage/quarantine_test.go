@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/storage/block"
+	"github.com/barograph-db/barograph/storage/integrity"
 	"github.com/barograph-db/barograph/storage/keys"
 )
 
@@ -20,8 +21,8 @@ func TestSetAside(t *testing.T) {
 		t.Run(damage, func(t *testing.T) {
 			mem := vfs.NewMem()
 			var mu sync.Mutex
-			var told []DamageInfo
-			opts := Options{Retention: century, Events: Events{Damaged: func(d DamageInfo) {
+			var told []integrity.Damage
+			opts := Options{Retention: century, Events: Events{Damaged: func(d integrity.Damage) {
 				mu.Lock()
 				defer mu.Unlock()
 				told = append(told, d)
@@ -87,8 +88,8 @@ func TestSetAside(t *testing.T) {
 // If corrupt rows prevent the parts from being listed, their part is reported without a read.
 func TestDamagedListing(t *testing.T) {
 	mem := vfs.NewMem()
-	var told []DamageInfo
-	opts := Options{Retention: century, Events: Events{Damaged: func(d DamageInfo) { told = append(told, d) }}}
+	var told []integrity.Damage
+	opts := Options{Retention: century, Events: Events{Damaged: func(d integrity.Damage) { told = append(told, d) }}}
 	db := run(t, mem, opts)
 	refs, r := define(t, db.DB, 50), rand.New(rand.NewPCG(1, 1))
 	for i := range int64(1000) {

@@ -18,6 +18,7 @@ import (
 
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/expiry"
+	"github.com/barograph-db/barograph/storage/integrity"
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 	"github.com/barograph-db/barograph/storage/storagetest/crashfs"
@@ -89,7 +90,7 @@ type busyStore struct {
 	policies  uint64
 	snapshots map[string]bursts
 	// early is from before the rewrite.
-	early Holdings
+	early series.Holdings
 
 	mu struct {
 		sync.Mutex
@@ -120,7 +121,7 @@ func busyOptions(t *testing.T) Options {
 				t.Errorf("%s: %v", what, err)
 			}
 		},
-		Damaged: func(i DamageInfo) { t.Errorf("part %s counts as damaged: %v", i.Part, i.Err) },
+		Damaged: func(i integrity.Damage) { t.Errorf("part %s counts as damaged: %v", i.Part, i.Err) },
 	}}
 }
 
@@ -277,7 +278,7 @@ func (s *busyStore) expireSeries(i int) {
 	require.NoError(s.t, s.Expire(s.t.Context(), nil))
 }
 
-func (s *busyStore) holdings() Holdings {
+func (s *busyStore) holdings() series.Holdings {
 	require.NoError(s.t, s.Flush(s.t.Context()))
 	h, err := s.Holdings(s.t.Context())
 	require.NoError(s.t, err)
@@ -285,7 +286,7 @@ func (s *busyStore) holdings() Holdings {
 }
 
 // dropFrom drops half of the shards that are held.
-func (s *busyStore) dropFrom(h Holdings) {
+func (s *busyStore) dropFrom(h series.Holdings) {
 	held, shards := slices.Collect(h.Shards.All()), &series.ShardSet{Bits: h.Shards.Bits}
 	for _, n := range s.rng.Perm(len(held))[:len(held)/2] {
 		shards.Add(held[n])

@@ -15,6 +15,7 @@ import (
 	"github.com/barograph-db/barograph/storage/block"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/frame"
+	"github.com/barograph-db/barograph/storage/integrity"
 	"github.com/barograph-db/barograph/storage/keys"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -68,7 +69,7 @@ func newOddStore(t *testing.T) *oddStore {
 
 func (s *oddStore) open() {
 	s.running = run(s.t, s.fs, Options{Retention: century, Events: Events{
-		Damaged: func(d DamageInfo) { s.t.Errorf("part %s counts as corrupt: %v", d.Part, d.Err) },
+		Damaged: func(d integrity.Damage) { s.t.Errorf("part %s counts as corrupt: %v", d.Part, d.Err) },
 		Unprocessed: func(u UnprocessedInfo) {
 			s.mu.Lock()
 			defer s.mu.Unlock()

@@ -54,7 +54,7 @@ func TestWideHistogramsBesideOldOnes(t *testing.T) {
 	month := series.Selector{Mint: midnight, Maxt: monthEnd(midnight) - 1}
 	var digests [][]series.Digest
 	for from, to := range map[*DB]*DB{narrow: wide, wide: narrow} {
-		d, err := from.Digests(t.Context(), DigestQuery{Shards: shardRange(0, 256), Mint: month.Mint, Maxt: month.Maxt, Slot: dayMillis})
+		d, err := from.Digests(t.Context(), series.DigestQuery{Shards: shardRange(0, 256), Mint: month.Mint, Maxt: month.Maxt, Slot: dayMillis})
 		require.NoError(t, err)
 		digests = append(digests, d)
 

@@ -4,7 +4,6 @@ import (
 	"math"
 
 	"github.com/barograph-db/barograph/cluster/placement"
-	"github.com/barograph-db/barograph/storage/series"
 )
 
 // Gap is a range of time in which a replica is not complete.
@@ -67,16 +66,10 @@ func Published(g placement.Gap, by placement.NodeID, alive func(placement.NodeID
 	return Gap{Gap: g, Cause: cause, By: by}
 }
 
-// Loss says that all replicas of some shards may lack samples from before a time, in Unix ms. It is zero if none do.
-type Loss struct {
-	Shards *series.ShardSet
-	Before int64
-}
-
 // Sources return the gaps that are not Published. All are required.
 type Sources struct {
 	// Horizons returns the gaps of the cause Expired, and the recorded loss.
-	Horizons   func() ([]placement.Gap, Loss)
+	Horizons   func() ([]placement.Gap, placement.Loss)
 	Unverified func() []placement.Gap
 	// Unconfirmed returns those of this node, and UnconfirmedPeers those of the others.
 	Unconfirmed, UnconfirmedPeers func() []placement.Gap

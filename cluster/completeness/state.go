@@ -34,13 +34,13 @@ func (s State) Gaps(d Decision) (gaps []placement.Gap) {
 }
 
 // Loss returns the recorded loss, if there is one and it counts for a decision.
-func (s State) Loss(d Decision) Loss {
+func (s State) Loss(d Decision) placement.Loss {
 	for _, g := range s.gaps {
 		if g.Cause == Lost && d.Counts(Lost) {
-			return Loss{Shards: g.Shards, Before: g.Maxt + 1}
+			return placement.Loss{Shards: g.Shards, Before: g.Maxt + 1}
 		}
 	}
-	return Loss{}
+	return placement.Loss{}
 }
 
 // Complete reports whether nothing counts for a decision.

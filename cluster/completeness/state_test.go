@@ -15,7 +15,7 @@ var (
 
 	open   = placement.Gap{Node: replica, Mint: 100, Maxt: math.MaxInt64}
 	closed = placement.Gap{Node: replica, Mint: 100, Maxt: 200}
-	loss   = Loss{Shards: &series.ShardSet{Bits: 2}, Before: 300}
+	loss   = placement.Loss{Shards: &series.ShardSet{Bits: 2}, Before: 300}
 )
 
 func published(g placement.Gap, by placement.NodeID) Gap {
@@ -26,17 +26,17 @@ func published(g placement.Gap, by placement.NodeID) Gap {
 func collected(source func(*Sources) *func() []placement.Gap) State {
 	none := func() []placement.Gap { return nil }
 	sources := Sources{
-		Horizons:   func() ([]placement.Gap, Loss) { return nil, Loss{} },
+		Horizons:   func() ([]placement.Gap, placement.Loss) { return nil, placement.Loss{} },
 		Unverified: none, Unconfirmed: none, UnconfirmedPeers: none, Own: none, Relayed: none, Undeleted: none,
 	}
 	*source(&sources) = func() []placement.Gap { return []placement.Gap{closed} }
 	return NewState(sources.Collect())
 }
 
-func withHorizons(expired []placement.Gap, lost Loss) State {
+func withHorizons(expired []placement.Gap, lost placement.Loss) State {
 	none := func() []placement.Gap { return nil }
 	return NewState(Sources{
-		Horizons:   func() ([]placement.Gap, Loss) { return expired, lost },
+		Horizons:   func() ([]placement.Gap, placement.Loss) { return expired, lost },
 		Unverified: none, Unconfirmed: none, UnconfirmedPeers: none, Own: none, Relayed: none, Undeleted: none,
 	}.Collect())
 }
@@ -67,9 +67,9 @@ func TestWhichDecisionsAGapAffects(t *testing.T) {
 		"unconfirmed history": {collected(func(s *Sources) *func() []placement.Gap { return &s.Unconfirmed }), []Decision{Query, Drop, Snapshot, Shrink}},
 		"unconfirmed peer":    {collected(func(s *Sources) *func() []placement.Gap { return &s.UnconfirmedPeers }), []Decision{Query, Drop, Snapshot, Shrink}},
 		"pending deletion":    {collected(func(s *Sources) *func() []placement.Gap { return &s.Undeleted }), []Decision{Query}},
-		"horizon":             {withHorizons([]placement.Gap{closed}, Loss{}), []Decision{Query}},
+		"horizon":             {withHorizons([]placement.Gap{closed}, placement.Loss{}), []Decision{Query}},
 		"recorded loss":       {withHorizons(nil, loss), []Decision{Query, Drop}},
-		"nothing":             {withHorizons(nil, Loss{}), nil},
+		"nothing":             {withHorizons(nil, placement.Loss{}), nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var affected []Decision

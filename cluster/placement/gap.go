@@ -33,3 +33,17 @@ const (
 	// other replica can help, the node is read with a warning.
 	Unconfirmed
 )
+
+// Loss says that all replicas of some shards may lack samples from before a time, in Unix ms. It is zero if none do.
+type Loss struct {
+	Shards *series.ShardSet
+	Before int64
+}
+
+// HintLoss describes the hints for one node that another has discarded, so that only repair can deliver their samples.
+type HintLoss struct {
+	// From and To are inclusive, in milliseconds.
+	From, To int64
+	// Number changes with each loss, and is random after a restart.
+	Number uint64
+}

@@ -107,7 +107,7 @@ func TestExportReportsLostSamples(t *testing.T) {
 		Placement: &placement.Placement{Epoch: 1, Factor: 1, Nodes: []placement.Node{node}, Shards: [][]placement.Replica{{{Node: node.ID}}}},
 		Self:      node.ID,
 		Alive:     func(placement.NodeID) bool { return true },
-		Lost:      plan.Loss{Shards: lost, Before: lostBefore},
+		Lost:      placement.Loss{Shards: lost, Before: lostBefore},
 	})
 	cluster := querier.Cluster{
 		Self:  node.ID,

@@ -59,21 +59,15 @@ type Cluster struct {
 	// Gaps are of any nodes, in any order.
 	Gaps []placement.Gap
 	// Lost is zero unless samples were lost with removed nodes.
-	Lost Loss
+	Lost placement.Loss
 	// Last is the view before this one, if there is one. What has not changed since is taken from it.
 	Last *View
 }
 
-// Loss says that all replicas of some shards may lack samples from before a time.
-type Loss struct {
-	Shards *series.ShardSet
-	Before int64
-}
-
 // Lost returns Cluster.Lost.
-func (v View) Lost() Loss {
+func (v View) Lost() placement.Loss {
 	if v.layout == nil {
-		return Loss{}
+		return placement.Loss{}
 	}
 	return v.layout.lost
 }
@@ -206,7 +200,7 @@ type layout struct {
 	whole     [][]int32 // By shard: the nodes of its complete replicas.
 	rank      []int     // By node: its position in the order of preference.
 	anyGap    span
-	lost      Loss
+	lost      placement.Loss
 	// parts and missing are the plan for times without gaps, which is nearly every query's.
 	parts   []Part
 	missing []Missing

@@ -82,3 +82,20 @@ func (s Sample) appendValue(b []byte) []byte {
 	}
 	return append(b, floatHistogramBytes(s.FH)...)
 }
+
+// DigestQuery requests digests of some shards for a time range.
+type DigestQuery struct {
+	Shards *ShardSet
+	// Mint and Maxt are inclusive, in milliseconds.
+	Mint, Maxt int64
+	// Slot is the length of the slots that the range is divided into, beginning at Mint, in milliseconds.
+	Slot int64
+}
+
+// Slots returns the number of slots; the last one may be shorter.
+func (q *DigestQuery) Slots() int {
+	if q.Mint > q.Maxt {
+		return 0
+	}
+	return int((q.Maxt-q.Mint)/q.Slot) + 1
+}

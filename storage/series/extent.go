@@ -60,3 +60,10 @@ func JoinExtents(all []Extent) []Extent {
 	}
 	return joined
 }
+
+// Holdings are the shards that have samples in the parts of a node.
+type Holdings struct {
+	Shards *ShardSet
+	// Before distinguishes the current parts from later ones: see storage.DB.DropShards.
+	Before uint32
+}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
@@ -146,9 +147,9 @@ func TestGoodbye(t *testing.T) {
 				left := time.Now()
 				for range 50 {
 					time.Sleep(UpdateInterval)
-					w.heard = []Heartbeat{{Node: nodeC, At: left, Epoch: 9, Goodbye: c.goodbye}}
+					w.heard = []peers.Heartbeat{{Node: nodeC, At: left, Epoch: 9, Goodbye: c.goodbye}}
 					for _, id := range []placement.NodeID{nodeB, nodeD} {
-						h := Heartbeat{Node: id, At: time.Now(), Epoch: 9}
+						h := peers.Heartbeat{Node: id, At: time.Now(), Epoch: 9}
 						if slices.Contains(c.vouch, id) {
 							h.Stopped = stopped
 						}

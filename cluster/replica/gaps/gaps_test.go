@@ -9,6 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
@@ -26,7 +27,7 @@ const second = time.Second
 type seen struct {
 	now    time.Duration // since start
 	nodes  []placement.Node
-	heard  []Heartbeat
+	heard  []peers.Heartbeat
 	open   bool // Writes from before the fence may still be acknowledged.
 	paused bool // The process was suspended since the last update.
 }
@@ -43,15 +44,15 @@ func (s seen) by(st *state) bool {
 	})
 }
 
-func beat(n placement.NodeID, at time.Duration) Heartbeat {
-	return Heartbeat{Node: n, At: start.Add(at), Epoch: 8}
+func beat(n placement.NodeID, at time.Duration) peers.Heartbeat {
+	return peers.Heartbeat{Node: n, At: start.Add(at), Epoch: 8}
 }
 
-func behind(n placement.NodeID, at time.Duration) Heartbeat {
-	return Heartbeat{Node: n, At: start.Add(at), Epoch: 8, Behind: true}
+func behind(n placement.NodeID, at time.Duration) peers.Heartbeat {
+	return peers.Heartbeat{Node: n, At: start.Add(at), Epoch: 8, Behind: true}
 }
 
-func with(epoch uint64, h Heartbeat) Heartbeat { h.Epoch = epoch; return h }
+func with(epoch uint64, h peers.Heartbeat) peers.Heartbeat { h.Epoch = epoch; return h }
 
 // back is an hour before some time.
 func back(d time.Duration) int64 { return start.Add(d - lateness).UnixMilli() }
@@ -63,7 +64,7 @@ func unknown() state { return newState(saved{at: math.MinInt64, peers: map[place
 
 func TestUpdate(t *testing.T) {
 	nodes := []placement.Node{{ID: nodeA}, {ID: nodeB}, {ID: nodeC}}
-	b, c := func(d time.Duration) Heartbeat { return beat(nodeB, d) }, func(d time.Duration) Heartbeat { return beat(nodeC, d) }
+	b, c := func(d time.Duration) peers.Heartbeat { return beat(nodeB, d) }, func(d time.Duration) peers.Heartbeat { return beat(nodeC, d) }
 	st := unknown()
 	require.Empty(t, st.gaps())
 	require.False(t, seen{nodes: nodes[:1]}.by(&st), "there is no other node")
@@ -74,20 +75,20 @@ func TestUpdate(t *testing.T) {
 		from int64 // 0: no gap
 	}{
 		{"no heartbeat yet", seen{now: 0, nodes: nodes}, math.MinInt64},
-		{"one confirms", seen{now: second, nodes: nodes, heard: []Heartbeat{b(second)}}, math.MinInt64},
-		{"one has buffered something", seen{now: second, nodes: nodes, heard: []Heartbeat{b(second), behind(nodeC, second)}}, math.MinInt64},
-		{"all confirm", seen{now: 2 * second, nodes: nodes, heard: []Heartbeat{b(2 * second), c(1500 * time.Millisecond)}}, 0},
-		{"one is silent", seen{now: 3 * second, nodes: nodes, heard: []Heartbeat{b(3 * second), c(1500 * time.Millisecond)}}, back(1500 * time.Millisecond)},
-		{"it is back, but has buffered something", seen{now: 4 * second, nodes: nodes, heard: []Heartbeat{b(4 * second), behind(nodeC, 4*second)}}, back(1500 * time.Millisecond)},
-		{"another is silent", seen{now: 5 * second, nodes: nodes, heard: []Heartbeat{b(4 * second), behind(nodeC, 5*second)}}, back(1500 * time.Millisecond)},
-		{"only the other", seen{now: 6 * second, nodes: nodes, heard: []Heartbeat{b(4 * second), c(6 * second)}}, back(4 * second)},
-		{"its new process", seen{now: 7 * second, nodes: nodes, heard: []Heartbeat{b(4 * second), b(7 * second), c(7 * second)}}, 0},
-		{"one has a placement from before the fence", seen{now: 9 * second, nodes: nodes, heard: []Heartbeat{with(6, b(9*second)), c(9 * second)}}, back(7 * second)},
-		{"it has caught up", seen{now: 10 * second, nodes: nodes, heard: []Heartbeat{with(7, b(10*second)), c(10 * second)}}, 0},
-		{"one has a newer placement, for a moment", seen{now: 10500 * time.Millisecond, nodes: nodes, heard: []Heartbeat{with(10, b(10400*time.Millisecond)), c(10400 * time.Millisecond)}}, 0},
-		{"one has a newer placement", seen{now: 12 * second, nodes: nodes, heard: []Heartbeat{with(10, b(12*second)), c(12 * second)}}, back(10 * second)},
-		{"all confirm again", seen{now: 13 * second, nodes: nodes, heard: []Heartbeat{b(13 * second), c(13 * second)}}, 0},
-		{"one joins", seen{now: 13 * second, nodes: append(nodes[:3:3], placement.Node{ID: placement.NodeID{4}}), heard: []Heartbeat{b(13 * second), c(13 * second)}}, back(13 * second)},
+		{"one confirms", seen{now: second, nodes: nodes, heard: []peers.Heartbeat{b(second)}}, math.MinInt64},
+		{"one has buffered something", seen{now: second, nodes: nodes, heard: []peers.Heartbeat{b(second), behind(nodeC, second)}}, math.MinInt64},
+		{"all confirm", seen{now: 2 * second, nodes: nodes, heard: []peers.Heartbeat{b(2 * second), c(1500 * time.Millisecond)}}, 0},
+		{"one is silent", seen{now: 3 * second, nodes: nodes, heard: []peers.Heartbeat{b(3 * second), c(1500 * time.Millisecond)}}, back(1500 * time.Millisecond)},
+		{"it is back, but has buffered something", seen{now: 4 * second, nodes: nodes, heard: []peers.Heartbeat{b(4 * second), behind(nodeC, 4*second)}}, back(1500 * time.Millisecond)},
+		{"another is silent", seen{now: 5 * second, nodes: nodes, heard: []peers.Heartbeat{b(4 * second), behind(nodeC, 5*second)}}, back(1500 * time.Millisecond)},
+		{"only the other", seen{now: 6 * second, nodes: nodes, heard: []peers.Heartbeat{b(4 * second), c(6 * second)}}, back(4 * second)},
+		{"its new process", seen{now: 7 * second, nodes: nodes, heard: []peers.Heartbeat{b(4 * second), b(7 * second), c(7 * second)}}, 0},
+		{"one has a placement from before the fence", seen{now: 9 * second, nodes: nodes, heard: []peers.Heartbeat{with(6, b(9*second)), c(9 * second)}}, back(7 * second)},
+		{"it has caught up", seen{now: 10 * second, nodes: nodes, heard: []peers.Heartbeat{with(7, b(10*second)), c(10 * second)}}, 0},
+		{"one has a newer placement, for a moment", seen{now: 10500 * time.Millisecond, nodes: nodes, heard: []peers.Heartbeat{with(10, b(10400*time.Millisecond)), c(10400 * time.Millisecond)}}, 0},
+		{"one has a newer placement", seen{now: 12 * second, nodes: nodes, heard: []peers.Heartbeat{with(10, b(12*second)), c(12 * second)}}, back(10 * second)},
+		{"all confirm again", seen{now: 13 * second, nodes: nodes, heard: []peers.Heartbeat{b(13 * second), c(13 * second)}}, 0},
+		{"one joins", seen{now: 13 * second, nodes: append(nodes[:3:3], placement.Node{ID: placement.NodeID{4}}), heard: []peers.Heartbeat{b(13 * second), c(13 * second)}}, back(13 * second)},
 	} {
 		before := st.gaps()
 		changed := step.by(&st)
@@ -105,9 +106,9 @@ func TestUpdate(t *testing.T) {
 func TestUpdateAfterTheClockWasAhead(t *testing.T) {
 	nodes := []placement.Node{{ID: nodeA}, {ID: nodeB}}
 	st := unknown()
-	seen{now: 8 * time.Hour, nodes: nodes, heard: []Heartbeat{beat(nodeB, 8*time.Hour)}}.by(&st)
+	seen{now: 8 * time.Hour, nodes: nodes, heard: []peers.Heartbeat{beat(nodeB, 8*time.Hour)}}.by(&st)
 	clear(st.confirmed) // Within a process these times are monotonic.
-	seen{now: second, nodes: nodes, heard: []Heartbeat{beat(nodeB, second)}}.by(&st)
+	seen{now: second, nodes: nodes, heard: []peers.Heartbeat{beat(nodeB, second)}}.by(&st)
 	require.Empty(t, st.gaps())
 	seen{now: time.Minute, nodes: nodes}.by(&st)
 	require.Equal(t, openFrom(back(second)), st.gaps())
@@ -117,13 +118,13 @@ func TestUpdateAfterTheClockWasAhead(t *testing.T) {
 func TestUpdateAfterAPause(t *testing.T) {
 	nodes := []placement.Node{{ID: nodeA}, {ID: nodeB}}
 	st := unknown()
-	seen{now: 0, nodes: nodes, heard: []Heartbeat{beat(nodeB, 0)}}.by(&st)
+	seen{now: 0, nodes: nodes, heard: []peers.Heartbeat{beat(nodeB, 0)}}.by(&st)
 	require.Empty(t, st.gaps())
-	seen{now: 10 * second, nodes: nodes, heard: []Heartbeat{beat(nodeB, 10*second)}, paused: true}.by(&st)
+	seen{now: 10 * second, nodes: nodes, heard: []peers.Heartbeat{beat(nodeB, 10*second)}, paused: true}.by(&st)
 	require.Equal(t, openFrom(back(0)), st.gaps())
-	seen{now: 11 * second, nodes: nodes, heard: []Heartbeat{beat(nodeB, 10*second+UpdateInterval/2)}}.by(&st)
+	seen{now: 11 * second, nodes: nodes, heard: []peers.Heartbeat{beat(nodeB, 10*second+UpdateInterval/2)}}.by(&st)
 	require.NotEmpty(t, st.gaps())
-	seen{now: 11 * second, nodes: nodes, heard: []Heartbeat{beat(nodeB, 10*second+UpdateInterval)}}.by(&st)
+	seen{now: 11 * second, nodes: nodes, heard: []peers.Heartbeat{beat(nodeB, 10*second+UpdateInterval)}}.by(&st)
 	require.Empty(t, st.gaps())
 }
 
@@ -131,7 +132,7 @@ func TestUpdateAfterAPause(t *testing.T) {
 func TestUpdateWithoutANode(t *testing.T) {
 	nodes := []placement.Node{{ID: nodeA}, {ID: nodeB}}
 	lost := []placement.Node{{ID: nodeA}, {ID: nodeB, State: placement.Lost}}
-	heard := func(d time.Duration) []Heartbeat { return []Heartbeat{beat(nodeB, d)} }
+	heard := func(d time.Duration) []peers.Heartbeat { return []peers.Heartbeat{beat(nodeB, d)} }
 	for name, gone := range map[string][]placement.Node{"lost": lost, "removed": nodes[:1]} {
 		t.Run(name, func(t *testing.T) {
 			st := unknown()
@@ -159,7 +160,7 @@ func TestUpdateWithoutANode(t *testing.T) {
 // A node that confirms until it is removed leaves no gap.
 func TestUpdateAfterADrain(t *testing.T) {
 	st := unknown()
-	heard := []Heartbeat{beat(nodeB, second)}
+	heard := []peers.Heartbeat{beat(nodeB, second)}
 	seen{now: second, nodes: []placement.Node{{ID: nodeA}, {ID: nodeB}}, heard: heard}.by(&st)
 	seen{now: second, nodes: []placement.Node{{ID: nodeA}}, heard: heard}.by(&st)
 	require.Empty(t, st.gaps())
@@ -178,7 +179,7 @@ func TestJoined(t *testing.T) {
 // world is the surroundings of a Tracker on node a: its input, and the losses that it reports.
 type world struct {
 	placement *placement.Placement
-	heard     []Heartbeat
+	heard     []peers.Heartbeat
 	lost      []series.Span
 	failure   error // returned by repair
 	fs        vfs.FS
@@ -193,7 +194,7 @@ func (w *world) tracker(t *testing.T, created bool) *Tracker {
 	tracker, err := New(Options{
 		Self: nodeA, Created: created, FS: w.fs, Dir: "/",
 		Placement:  func() *placement.Placement { return w.placement },
-		Heartbeats: func() []Heartbeat { return w.heard },
+		Heartbeats: func() []peers.Heartbeat { return w.heard },
 		Fenced:     func(epoch uint64, _ []series.Shard) bool { return epoch == 7 },
 		Lost:       func(s series.Span) error { w.lost = append(w.lost, s); return w.failure },
 	})
@@ -205,7 +206,7 @@ func (w *world) tracker(t *testing.T, created bool) *Tracker {
 func (w *world) beats(tracker *Tracker, ids ...placement.NodeID) {
 	w.heard = nil
 	for _, id := range ids {
-		w.heard = append(w.heard, Heartbeat{Node: id, At: time.Now(), Epoch: 9})
+		w.heard = append(w.heard, peers.Heartbeat{Node: id, At: time.Now(), Epoch: 9})
 	}
 	tracker.Update()
 }

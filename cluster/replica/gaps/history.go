@@ -3,6 +3,7 @@ package gaps
 import (
 	"slices"
 
+	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -100,7 +101,7 @@ func (s *state) updateHistory(o observation) (changed bool) {
 
 // hears reports whether a node's heartbeats are arriving.
 func (o observation) hears(id placement.NodeID) bool {
-	return slices.ContainsFunc(o.heartbeats, func(h Heartbeat) bool { return h.Node == id && o.now.Sub(h.At) < silentAfter })
+	return slices.ContainsFunc(o.heartbeats, func(h peers.Heartbeat) bool { return h.Node == id && o.now.Sub(h.At) < silentAfter })
 }
 
 // Unconfirmed returns a gap over all time, of the kind placement.Unconfirmed, in the shards for which a writer may have hints of

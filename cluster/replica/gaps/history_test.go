@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -26,7 +27,7 @@ func TestUnconfirmedHistory(t *testing.T) {
 	for i, step := range []struct {
 		name        string
 		nodes       []placement.Node
-		heartbeat   func(placement.NodeID, time.Duration) Heartbeat
+		heartbeat   func(placement.NodeID, time.Duration) peers.Heartbeat
 		unconfirmed bool
 	}{
 		{"the writer is away after a restart", present, nil, true},
@@ -39,7 +40,7 @@ func TestUnconfirmedHistory(t *testing.T) {
 	} {
 		o := seen{now: time.Duration(i+1) * time.Minute, nodes: step.nodes}
 		if step.heartbeat != nil {
-			o.heard = []Heartbeat{step.heartbeat(nodeB, o.now)}
+			o.heard = []peers.Heartbeat{step.heartbeat(nodeB, o.now)}
 		}
 		before := st.history.unconfirmed
 		changed := o.by(&st)
@@ -51,7 +52,7 @@ func TestUnconfirmedHistory(t *testing.T) {
 func TestWriterThatJoinedDuringARestart(t *testing.T) {
 	st := restarted(nodeB)
 	nodes := []placement.Node{{ID: nodeA}, {ID: nodeB}, {ID: nodeC}}
-	seen{now: time.Hour, nodes: nodes, heard: []Heartbeat{beat(nodeB, time.Hour)}}.by(&st)
+	seen{now: time.Hour, nodes: nodes, heard: []peers.Heartbeat{beat(nodeB, time.Hour)}}.by(&st)
 	require.True(t, st.history.unconfirmed)
 	require.Equal(t, openFrom(back(0)), st.gaps(), "the gap that fails queries is no wider")
 }
@@ -60,7 +61,7 @@ func TestOnlySharedShardsAreUnconfirmed(t *testing.T) {
 	st := restarted(nodeB, nodeC)
 	st.updated = start
 	st.update(observation{
-		now: start, self: nodeA, heartbeats: []Heartbeat{beat(nodeB, 0)},
+		now: start, self: nodeA, heartbeats: []peers.Heartbeat{beat(nodeB, 0)},
 		placement: &placement.Placement{Epoch: 9, Nodes: []placement.Node{{ID: nodeA}, {ID: nodeB}, {ID: nodeC}}},
 		writers:   map[placement.NodeID][]series.Shard{nodeB: {0, 1}, nodeC: {1, 2}},
 	})

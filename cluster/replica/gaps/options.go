@@ -7,6 +7,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/storage/base/wallclock"
 	"github.com/barograph-db/barograph/storage/series"
@@ -19,7 +20,7 @@ type Options struct {
 	Placement func() *placement.Placement
 	// Heartbeats returns the latest heartbeat of each connection with another node. If a node has several, the one that counts
 	// comes last.
-	Heartbeats func() []Heartbeat
+	Heartbeats func() []peers.Heartbeat
 	// Fenced reports whether no write to these shards can be acknowledged any more with a placement from before the epoch.
 	Fenced func(epoch uint64, shards []series.Shard) bool
 	// Lost takes over a gap that only repair can close, and returns when that is on disk. After an error it is called again.
@@ -37,21 +38,6 @@ type Options struct {
 
 	// Clock has the cluster's time; nil is the machine's clock.
 	Clock *wallclock.Clock
-}
-
-// Heartbeat is the latest message of another node.
-type Heartbeat struct {
-	Node placement.NodeID
-	At   time.Time
-	// Behind is set if the other node has buffered writes for this one.
-	Behind bool
-	// Epoch is the epoch of the placement with which the other node writes.
-	Epoch uint64
-	// Goodbye is set if the other node has shut down cleanly with an empty outbox, and has not connected since. Such a
-	// heartbeat is returned after its connection has closed, too.
-	Goodbye bool
-	// Stopped lists the nodes whose last message to the other node was a goodbye.
-	Stopped []placement.NodeID
 }
 
 // EnsureDefaults replaces zero values.

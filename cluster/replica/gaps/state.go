@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -74,7 +75,7 @@ type observation struct {
 	self       placement.NodeID
 	placement  *placement.Placement
 	writers    map[placement.NodeID][]series.Shard // see placement.Writers
-	heartbeats []Heartbeat
+	heartbeats []peers.Heartbeat
 	maxAhead   time.Duration
 	// fenced reports whether no write from before the fence of the placement can be acknowledged any more in this node's shards.
 	fenced func() bool

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/storage/base/backoff"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -13,7 +14,7 @@ import (
 // time to learn of it.
 //
 // Losses are ordered and acknowledged by epochs of the placement, so this one needs an epoch after that of the last one.
-func (t *Tracker) Lost(ctx context.Context, lost Loss, epochAfter func(context.Context, uint64) (uint64, error)) error {
+func (t *Tracker) Lost(ctx context.Context, lost placement.Loss, epochAfter func(context.Context, uint64) (uint64, error)) error {
 	for {
 		known := t.merged()
 		epoch, err := epochAfter(ctx, max(known.Loss.Epoch, known.Acknowledged))
@@ -59,7 +60,7 @@ func (t *Tracker) merged() record {
 	return t.mu.record
 }
 
-func (t *Tracker) publishLoss(lost Loss, epoch uint64) error {
+func (t *Tracker) publishLoss(lost placement.Loss, epoch uint64) error {
 	known := t.merged()
 	affected := cut{Shards: bitmapOf(slices.Collect(lost.Shards.All())...), Before: max(lost.Before, known.Loss.Before)}
 

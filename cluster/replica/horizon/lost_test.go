@@ -38,7 +38,7 @@ func TestConcurrentLossesEndWithTheLatest(t *testing.T) {
 			})
 			trackers = append(trackers, tracker)
 			losing.Go(func() error {
-				return tracker.Lost(t.Context(), Loss{Shards: bitmapOf(0).set(p.Bits), Before: end.UnixMilli()}, epochAfter)
+				return tracker.Lost(t.Context(), placement.Loss{Shards: bitmapOf(0).set(p.Bits), Before: end.UnixMilli()}, epochAfter)
 			})
 		}
 		require.NoError(t, losing.Wait())

@@ -55,12 +55,6 @@ type Options struct {
 	Clock *wallclock.Clock
 }
 
-// Loss says that some shards may lack samples from before a time, in Unix ms. It is zero if none do.
-type Loss struct {
-	Shards *series.ShardSet
-	Before int64
-}
-
 // Tracker keeps this node's record, and follows those of the others.
 type Tracker struct {
 	opts Options
@@ -240,11 +234,11 @@ func (t *Tracker) Run(ctx context.Context) error {
 }
 
 // View returns the horizons of all nodes as gaps, and the loss that queries must warn of, if any.
-func (t *Tracker) View() (gaps []placement.Gap, lost Loss) {
+func (t *Tracker) View() (gaps []placement.Gap, lost placement.Loss) {
 	t.withSurvey(func(r *record, s *survey) {
 		gaps = s.gaps()
 		if l := s.next(*r).Loss; l.Epoch > 0 && l.Before > s.retained {
-			lost = Loss{Shards: l.Shards.set(s.placement.Bits), Before: l.Before}
+			lost = placement.Loss{Shards: l.Shards.set(s.placement.Bits), Before: l.Before}
 		}
 	})
 	return gaps, lost

@@ -38,12 +38,6 @@ type note struct {
 	since  time.Time
 }
 
-// Holdings are shards that this node has on disk, in parts before some number.
-type Holdings struct {
-	Shards *series.ShardSet
-	Before uint32
-}
-
 // Situation is what the decision depends on.
 type Situation struct {
 	Now time.Time
@@ -58,7 +52,7 @@ type Situation struct {
 	// Lost has the shards whose replicas may all lack samples. It may be nil.
 	Lost *series.ShardSet
 	// Held is all that is on disk.
-	Held Holdings
+	Held series.Holdings
 }
 
 // Waiting returns how many shards are on disk although this node has no replica of them.
@@ -66,7 +60,7 @@ func (d *Dropper) Waiting() int { return len(d.notes) }
 
 // Next returns what must be dropped now; false if there is nothing. Shards that were noted at different times are returned one
 // after the other.
-func (d *Dropper) Next(s Situation) (drop Holdings, ok bool) {
+func (d *Dropper) Next(s Situation) (drop series.Holdings, ok bool) {
 	notes := map[series.Shard]note{}
 	for shard := range s.Held.Shards.All() {
 		if s.needs(shard) {
@@ -81,7 +75,7 @@ func (d *Dropper) Next(s Situation) (drop Holdings, ok bool) {
 			continue
 		}
 		if !ok || n.before < drop.Before {
-			drop, ok = Holdings{Shards: &series.ShardSet{Bits: s.Held.Shards.Bits}, Before: n.before}, true
+			drop, ok = series.Holdings{Shards: &series.ShardSet{Bits: s.Held.Shards.Bits}, Before: n.before}, true
 		}
 		if n.before == drop.Before {
 			drop.Shards.Add(shard)

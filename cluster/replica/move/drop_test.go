@@ -103,7 +103,7 @@ func TestDropper(t *testing.T) {
 					Now: now, Hold: DropHold, Self: id(1), Placement: l.p, Known: l.known, Newest: l.newest,
 					Sound: func(node placement.NodeID) bool { return node != id(l.unsound) },
 					Lost:  l.lost,
-					Held:  Holdings{Shards: held, Before: l.before},
+					Held:  series.Holdings{Shards: held, Before: l.before},
 				})
 				require.Equal(t, l.want != nil, ok, "look %d", i)
 				if !ok {

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
+	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/storage/base/durable"
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/storagetest/golden"
@@ -38,7 +39,9 @@ func someResponse() digestResponse {
 	return digestResponse{forgot: true, digests: digests}
 }
 
-func someLoss() Loss { return Loss{From: -5, To: 1_700_000_000_000, Number: 0xfedcba9876543210} }
+func someLoss() placement.HintLoss {
+	return placement.HintLoss{From: -5, To: 1_700_000_000_000, Number: 0xfedcba9876543210}
+}
 
 func TestGoldenFile(t *testing.T) {
 	got := durable.Encode(someState())
@@ -59,7 +62,7 @@ func TestGoldenMessages(t *testing.T) {
 	q, a := someRequest(), someResponse()
 	got := strings.Join([]string{
 		"question " + hex.EncodeToString(q.encode()), "answer " + hex.EncodeToString(a.encode()),
-		"loss " + hex.EncodeToString(someLoss().encode()), "none " + hex.EncodeToString(noLoss()), "",
+		"loss " + hex.EncodeToString(encodeLoss(someLoss())), "none " + hex.EncodeToString(noLoss()), "",
 	}, "\n")
 	require.Equal(t, golden.Fixture(t, "testdata/v1/messages.txt", got), got)
 
@@ -72,7 +75,7 @@ func TestGoldenMessages(t *testing.T) {
 	require.Equal(t, a, told)
 	_, err = decodeDigestResponse(a.encode(), 7)
 	require.ErrorIs(t, err, errMessage)
-	l, some, err := decodeLoss(someLoss().encode())
+	l, some, err := decodeLoss(encodeLoss(someLoss()))
 	require.NoError(t, err)
 	require.True(t, some)
 	require.Equal(t, someLoss(), l)
@@ -145,14 +148,14 @@ func FuzzAnswer(f *testing.F) {
 }
 
 func FuzzLoss(f *testing.F) {
-	f.Add(someLoss().encode())
+	f.Add(encodeLoss(someLoss()))
 	f.Add(noLoss())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		l, some, err := decodeLoss(b)
 		if err != nil || !some {
 			return
 		}
-		again, some, err := decodeLoss(l.encode())
+		again, some, err := decodeLoss(encodeLoss(l))
 		require.NoError(t, err)
 		require.True(t, some)
 		require.Equal(t, l, again)

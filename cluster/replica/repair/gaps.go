@@ -114,13 +114,13 @@ func (r *Repairer) repairGaps(ctx context.Context, p *placement.Placement) bool 
 // reports has the losses that other nodes have reported, and the time ranges that were repaired since. All replicas report
 // an import that this node has missed, and one comparison is enough for all of them.
 type reports struct {
-	losses   map[placement.NodeID]Loss
+	losses   map[placement.NodeID]placement.HintLoss
 	repaired []series.Span
 }
 
 // losses asks the nodes that have reported gaps for their losses.
-func (r *Repairer) losses(ctx context.Context, tasks []task) map[placement.NodeID]Loss {
-	losses := map[placement.NodeID]Loss{}
+func (r *Repairer) losses(ctx context.Context, tasks []task) map[placement.NodeID]placement.HintLoss {
+	losses := map[placement.NodeID]placement.HintLoss{}
 	for _, t := range tasks {
 		if l, some, err := r.loss(ctx, t.teller); err != nil {
 			r.failed(ctx, "a gap", err)

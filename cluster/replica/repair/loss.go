@@ -7,15 +7,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/placement"
 )
 
-// Loss describes samples that a node had buffered for another one and has discarded.
-type Loss struct {
-	// From and To are inclusive, in milliseconds.
-	From, To int64
-	// Number changes with each loss, and with each start of the node.
-	Number uint64
-}
-
-func (l Loss) encode() []byte {
+func encodeLoss(l placement.HintLoss) []byte {
 	b := append(make([]byte, 0, 32), version, 1)
 	b = binary.AppendVarint(binary.AppendVarint(b, l.From), l.To)
 	return binary.LittleEndian.AppendUint64(b, l.Number)
@@ -24,7 +16,7 @@ func (l Loss) encode() []byte {
 // noLoss returns the answer of a node that has discarded nothing.
 func noLoss() []byte { return []byte{version, 0} }
 
-func decodeLoss(b []byte) (l Loss, some bool, err error) {
+func decodeLoss(b []byte) (l placement.HintLoss, some bool, err error) {
 	d := open(b)
 	if d.UpTo(1) == 0 {
 		return l, false, d.End()
@@ -39,12 +31,12 @@ func decodeLoss(b []byte) (l Loss, some bool, err error) {
 // ServeLost tells another node which samples for it were discarded.
 func (r *Repairer) ServeLost(_ context.Context, from placement.NodeID, _ []byte) ([]byte, error) {
 	if l, some := r.opts.Lost(from); some {
-		return l.encode(), nil
+		return encodeLoss(l), nil
 	}
 	return noLoss(), nil
 }
 
-// ServeRepaired is called by another node when it has repaired a Loss.
+// ServeRepaired is called by another node when it has repaired a loss.
 func (r *Repairer) ServeRepaired(_ context.Context, from placement.NodeID, req []byte) ([]byte, error) {
 	l, some, err := decodeLoss(req)
 	if err == nil && some {
@@ -54,23 +46,23 @@ func (r *Repairer) ServeRepaired(_ context.Context, from placement.NodeID, req [
 }
 
 // loss asks a node which samples it has discarded.
-func (r *Repairer) loss(ctx context.Context, teller placement.NodeID) (Loss, bool, error) {
+func (r *Repairer) loss(ctx context.Context, teller placement.NodeID) (placement.HintLoss, bool, error) {
 	if teller == r.opts.Self {
 		l, some := r.opts.Lost(teller)
 		return l, some, nil
 	}
 	b, err := r.call(ctx, teller, LostMethod, noLoss())
 	if err != nil {
-		return Loss{}, false, err
+		return placement.HintLoss{}, false, err
 	}
 	return decodeLoss(b)
 }
 
 // repaired tells the node that the loss is repaired.
-func (r *Repairer) repaired(ctx context.Context, teller placement.NodeID, l Loss) error {
+func (r *Repairer) repaired(ctx context.Context, teller placement.NodeID, l placement.HintLoss) error {
 	if teller == r.opts.Self {
 		return r.opts.Repaired(teller, l)
 	}
-	_, err := r.call(ctx, teller, RepairedMethod, l.encode())
+	_, err := r.call(ctx, teller, RepairedMethod, encodeLoss(l))
 	return err
 }

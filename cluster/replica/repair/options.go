@@ -44,8 +44,8 @@ type Options struct {
 	Call func(ctx context.Context, to placement.NodeID, method string, req []byte) ([]byte, error)
 	// Lost returns which samples for another node this node has discarded, if any. Repaired is called when the other
 	// node has repaired the loss.
-	Lost     func(placement.NodeID) (Loss, bool)
-	Repaired func(placement.NodeID, Loss) error
+	Lost     func(placement.NodeID) (placement.HintLoss, bool)
+	Repaired func(placement.NodeID, placement.HintLoss) error
 	// Fetch copies the samples of a time range that another node has and this one lacks, and returns their number when
 	// they are on disk. It calls take before each further piece.
 	Fetch func(ctx context.Context, from placement.NodeID, s TimeRange, take Take) (samples int64, err error)

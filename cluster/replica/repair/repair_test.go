@@ -55,7 +55,7 @@ type member struct {
 	samples map[sample]bool
 	dead    bool
 	fail    error
-	lost    map[placement.NodeID]Loss
+	lost    map[placement.NodeID]placement.HintLoss
 	fetched int
 	dropped []string
 	read    map[sample]int // how often the row of each sample was read for digests
@@ -68,7 +68,7 @@ func newWorld(t *testing.T) *world {
 	for i := range 3 {
 		disk := vfs.NewMem()
 		require.NoError(t, disk.MkdirAll("data", 0o755))
-		m := &member{world: w, id: node(i + 1), disk: disk, samples: map[sample]bool{}, lost: map[placement.NodeID]Loss{}}
+		m := &member{world: w, id: node(i + 1), disk: disk, samples: map[sample]bool{}, lost: map[placement.NodeID]placement.HintLoss{}}
 		w.nodes[m.id] = m
 	}
 	return w
@@ -126,13 +126,13 @@ func (m *member) start() {
 			}
 			return other.Serve(ctx, req)
 		},
-		Lost: func(n placement.NodeID) (Loss, bool) {
+		Lost: func(n placement.NodeID) (placement.HintLoss, bool) {
 			w.mu.Lock()
 			defer w.mu.Unlock()
 			l, ok := m.lost[n]
 			return l, ok
 		},
-		Repaired: func(n placement.NodeID, l Loss) error {
+		Repaired: func(n placement.NodeID, l placement.HintLoss) error {
 			w.mu.Lock()
 			defer w.mu.Unlock()
 			if m.lost[n] == l {
@@ -331,7 +331,7 @@ func TestMissed(t *testing.T) {
 		three := w.nodes[node(3)]
 		w.change(func() {
 			one.lose(now-30*hourMillis, now, 2)
-			three.lost[one.id] = Loss{From: now - 30*hourMillis, To: now, Number: 1}
+			three.lost[one.id] = placement.HintLoss{From: now - 30*hourMillis, To: now, Number: 1}
 			w.nodes[node(2)].fail = errors.New("no")
 		})
 		stop := w.startAll()
@@ -352,11 +352,11 @@ func TestMissed(t *testing.T) {
 		defer one.start()
 		w.change(func() {
 			one.lose(now-hourMillis, now, 0)
-			three.lost[one.id] = Loss{From: now - hourMillis, To: now, Number: 2}
+			three.lost[one.id] = placement.HintLoss{From: now - hourMillis, To: now, Number: 2}
 		})
 		l, _, err := one.loss(t.Context(), three.id)
 		require.NoError(t, err)
-		w.change(func() { three.lost[one.id] = Loss{From: now - hourMillis, To: now, Number: 3} })
+		w.change(func() { three.lost[one.id] = placement.HintLoss{From: now - hourMillis, To: now, Number: 3} })
 		require.NoError(t, one.repaired(t.Context(), three.id, l))
 		require.Contains(t, three.lost, one.id)
 	})
@@ -372,7 +372,7 @@ func TestSameLossOfSeveralNodes(t *testing.T) {
 		comparisons := func(tellers ...int) float64 {
 			w.change(func() {
 				for _, i := range tellers {
-					w.nodes[node(i)].lost[one.id] = Loss{From: now - 30*hourMillis, To: now}
+					w.nodes[node(i)].lost[one.id] = placement.HintLoss{From: now - 30*hourMillis, To: now}
 				}
 			})
 			before := testutil.ToFloat64(one.metrics.compared)

@@ -20,12 +20,12 @@ import (
 	"github.com/barograph-db/barograph/cluster/replica/deletions"
 	"github.com/barograph-db/barograph/cluster/replica/gaps"
 	"github.com/barograph-db/barograph/cluster/replica/horizon"
+	"github.com/barograph-db/barograph/cluster/replica/losses"
 	"github.com/barograph-db/barograph/cluster/replica/move"
 	"github.com/barograph-db/barograph/cluster/replica/repair"
 	"github.com/barograph-db/barograph/cluster/replica/rescue"
 	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/cluster/throttle"
-	"github.com/barograph-db/barograph/cmd/barograph/internal/losses"
 	"github.com/barograph-db/barograph/cmd/barograph/problems"
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/dedup"
@@ -212,16 +212,9 @@ func (r *member) newTracker(made bool) (err error) {
 	r.lacking, err = gaps.New(gaps.Options{
 		Clock: r.node.clock,
 		Self:  r.cluster.Self(), Placement: r.cluster.Placement, Fenced: r.cluster.Fenced,
-		Heartbeats: func() []gaps.Heartbeat {
-			heard := r.beats.Received()
-			all := make([]gaps.Heartbeat, len(heard))
-			for i, h := range heard {
-				all[i] = gaps.Heartbeat(h)
-			}
-			return all
-		},
-		Lost:     func(s series.Span) error { return r.repairer.Lacks(repair.Gap{From: s.Mint, To: s.Maxt}) },
-		MaxAhead: r.node.options.Limits.MaxFuture(), Created: made,
+		Heartbeats: r.beats.Received,
+		Lost:       func(s series.Span) error { return r.repairer.Lacks(repair.Gap{From: s.Mint, To: s.Maxt}) },
+		MaxAhead:   r.node.options.Limits.MaxFuture(), Created: made,
 		Dir: r.node.cfg.Storage.Path, FS: r.node.cfg.disk, Logger: r.node.logger,
 	})
 	return err
@@ -413,9 +406,9 @@ func (r *member) forgetRemoved() {
 	all := r.outbox.Gaps()
 	p := r.cluster.Placement() // It is at least as new as the placement for which a gap was recorded.
 	for _, g := range all {
-		if _, ok := p.Node(g.Peer); !ok {
-			if err := r.outbox.Forget(g.Peer); err != nil {
-				r.node.logger.Error("Could not drop samples buffered for a removed node", "node", g.Peer, "err", err)
+		if _, ok := p.Node(g.Node); !ok {
+			if err := r.outbox.Forget(g.Node); err != nil {
+				r.node.logger.Error("Could not drop samples buffered for a removed node", "node", g.Node, "err", err)
 			}
 		}
 	}
@@ -433,12 +426,12 @@ func (r *member) updateView(p *placement.Placement) {
 	changes := r.changes()
 	state := r.cluster.CollectGaps(r.gapSources(p))
 	lost := state.Loss(completeness.Query)
-	r.lastLoss.ObserveCluster(horizon.Loss(lost), r.node.clock.Now())
+	r.lastLoss.ObserveCluster(lost, r.node.clock.Now())
 
 	now := r.view.Load()
 	view := plan.NewView(plan.Cluster{
 		Placement: p, Self: r.cluster.Self(), Alive: r.cluster.Alive, Silent: r.lacking.Silent,
-		Gaps: state.Gaps(completeness.Query), Lost: plan.Loss(lost), Last: now,
+		Gaps: state.Gaps(completeness.Query), Lost: lost, Last: now,
 	})
 	if now == nil || now.Epoch <= view.Epoch {
 		r.view.Store(&view)
@@ -448,10 +441,7 @@ func (r *member) updateView(p *placement.Placement) {
 
 func (r *member) gapSources(p *placement.Placement) completeness.Sources {
 	return completeness.Sources{
-		Horizons: func() ([]placement.Gap, completeness.Loss) {
-			expired, lost := r.horizon.View()
-			return expired, completeness.Loss(lost)
-		},
+		Horizons:   r.horizon.View,
 		Unverified: r.losses.Gaps, Unconfirmed: r.lacking.Unconfirmed, UnconfirmedPeers: r.cluster.Unconfirmed,
 		Own: r.gaps, Relayed: r.forwarder.Gaps,
 		Undeleted: func() []placement.Gap { return r.deleter.Gaps(p) },
@@ -521,19 +511,7 @@ func (r *member) tryPublishGaps() error {
 // gaps returns the gaps that this node has found itself: its own, and those of the nodes for which it buffers samples.
 func (r *member) gaps() []placement.Gap {
 	all := r.lacking.Gaps() // Read these first. If a gap then moves from the tracker to repair, it is in at least one of the two.
-	return slices.Concat(all, r.hintGaps(), r.repairGaps())
-}
-
-// hintGaps returns the gaps of the nodes for which this one has buffered or dropped samples.
-func (r *member) hintGaps() (all []placement.Gap) {
-	for _, g := range r.outbox.Gaps() {
-		to := g.To
-		if g.Open {
-			to = math.MaxInt64
-		}
-		all = append(all, placement.Gap{Node: g.Peer, Mint: g.From, Maxt: to})
-	}
-	return all
+	return slices.Concat(all, r.outbox.Gaps(), r.repairGaps())
 }
 
 // querier returns the options with which the querier reaches the other nodes.

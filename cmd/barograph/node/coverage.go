@@ -1,7 +1,7 @@
 package node
 
 import (
-	"github.com/barograph-db/barograph/cmd/barograph/internal/losses"
+	"github.com/barograph-db/barograph/cluster/replica/losses"
 	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/series"
 )

@@ -5,6 +5,7 @@ import (
 
 	"github.com/barograph-db/barograph/querier/api"
 	"github.com/barograph-db/barograph/storage"
+	"github.com/barograph-db/barograph/storage/integrity"
 	"github.com/barograph-db/barograph/storage/wal"
 )
 
@@ -77,7 +78,7 @@ func (n *Node) storageEvents() storage.Events {
 		Dropped: func(d storage.DropInfo) {
 			l.Info("Freed the disk space of shards that other nodes hold", "part", d.Part, "freed", d.Freed, "written", d.Written, "duration", d.Duration)
 		},
-		Damaged: func(d storage.DamageInfo) {
+		Damaged: func(d integrity.Damage) {
 			select {
 			case n.damages <- d:
 			default: // The channel is full. The next read of the part reports the damage again.

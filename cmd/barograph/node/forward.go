@@ -14,7 +14,7 @@ import (
 func (r *member) openForwarding() (err error) {
 	c := r.cluster
 	coordinator := forward.NewServer(forward.ServerOptions{
-		Placements: r.router, Gaps: r.hintGaps, Registerer: r.node.registry,
+		Placements: r.router, Gaps: r.outbox.Gaps, Registerer: r.node.registry,
 		Coordinate: func(ctx context.Context, b *ingest.Batch) (ingest.Result, error) {
 			select {
 			case <-r.placed:

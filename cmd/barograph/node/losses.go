@@ -5,8 +5,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/completeness"
 	"github.com/barograph-db/barograph/cluster/placement"
-	"github.com/barograph-db/barograph/cluster/replica/horizon"
-	"github.com/barograph-db/barograph/cmd/barograph/internal/losses"
+	"github.com/barograph-db/barograph/cluster/replica/losses"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -15,7 +14,7 @@ func (r *member) openLosses(made bool) (err error) {
 	c, n := r.cluster, r.node
 	r.losses, err = losses.Open(losses.Options{
 		Peers: c, IsNew: made,
-		DB: r.db, Outbox: r.outbox, Repairer: r.repairer,
+		Store: r.db, Hints: r.outbox, Repairer: r.repairer,
 		GapsChanged: func() {
 			r.publishGaps()
 			r.updateView(c.Placement())
@@ -42,5 +41,5 @@ func (r *member) unrecoverable(ctx context.Context, shards *series.ShardSet, max
 
 	r.lastLoss.Notice(r.cluster.Now())
 	before := min(maxt+1, r.cluster.Now().UnixMilli())
-	return r.horizon.Lost(ctx, horizon.Loss{Shards: shards, Before: before}, r.cluster.EpochAfter)
+	return r.horizon.Lost(ctx, placement.Loss{Shards: shards, Before: before}, r.cluster.EpochAfter)
 }

@@ -7,8 +7,8 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/catalog"
 	"github.com/barograph-db/barograph/cluster/detach"
+	"github.com/barograph-db/barograph/cluster/replica/losses"
 	"github.com/barograph-db/barograph/cluster/replica/rescue"
-	"github.com/barograph-db/barograph/cmd/barograph/internal/losses"
 	"github.com/barograph-db/barograph/storage/series"
 )
 

@@ -140,7 +140,7 @@ func (r *member) dropNext(ctx context.Context) error {
 		Now: time.Now(), Hold: r.node.cfg.dropHold, Self: self, Placement: p, Known: known, Newest: r.cluster.Newest(),
 		Sound: func(id placement.NodeID) bool { return r.cluster.Alive(id) && !slices.Contains(lacking, id) },
 		Lost:  state.Loss(completeness.Drop).Shards,
-		Held:  move.Holdings(held),
+		Held:  held,
 	})
 	r.node.metrics.givenUp.Set(float64(r.dropper.Waiting()))
 

@@ -39,8 +39,8 @@ import (
 	"github.com/barograph-db/barograph/querier/api"
 	"github.com/barograph-db/barograph/ruler/alertmanager"
 	"github.com/barograph-db/barograph/ruler/notify"
-	"github.com/barograph-db/barograph/storage"
 	"github.com/barograph-db/barograph/storage/base/wallclock"
+	"github.com/barograph-db/barograph/storage/integrity"
 )
 
 // Node is one running process with one data directory.
@@ -113,7 +113,7 @@ type Node struct {
 	handler     atomic.Pointer[mux]
 	corruptions atomic.Int64
 	replay      atomic.Pointer[api.WALReplay] // how far reading the log has come; nil before it began
-	damages     chan storage.DamageInfo
+	damages     chan integrity.Damage
 
 	quitting context.Context
 	quit     context.CancelFunc
@@ -146,7 +146,7 @@ func newNode(cfg Config, all registry) (_ *Node, err error) {
 	}
 	n := &Node{
 		cfg: cfg, logger: cfg.Logger, registry: reg, gatherer: all, started: time.Now().UTC(), memory: cmp.Or(cfg.memory, config.ProcessMemory()), notifier: notifier,
-		clock: clock, discovery: discovery, damages: make(chan storage.DamageInfo, maxDamages),
+		clock: clock, discovery: discovery, damages: make(chan integrity.Damage, maxDamages),
 	}
 	n.directory = datadir.NewGuard(cfg.disk, cfg.Storage.Path, n.exitReplaced)
 	n.disk = fitness.NewDisk(n.directory, n.sendAlarms)

@@ -8,9 +8,8 @@ import (
 	"github.com/barograph-db/barograph/cluster/completeness"
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cluster/replica/repair"
-	"github.com/barograph-db/barograph/ingest/replication/outbox"
 	"github.com/barograph-db/barograph/querier/plan"
-	"github.com/barograph-db/barograph/storage"
+	"github.com/barograph-db/barograph/storage/integrity"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -26,15 +25,15 @@ func (r *member) newRepairer() (err error) {
 		KeptFrom: r.db.KeptFrom, Downsampling: r.db.Folding, ActiveSeries: r.db.Active,
 		Extents: r.db.Extents, MergedBefore: r.db.MergedBefore,
 		Digests: func(ctx context.Context, q repair.DigestRequest) ([]series.Digest, error) {
-			return r.db.Digests(ctx, storage.DigestQuery{Shards: q.Shards, Mint: q.Mint, Maxt: q.Maxt, Slot: q.Slot})
+			return r.db.Digests(ctx, series.DigestQuery{Shards: q.Shards, Mint: q.Mint, Maxt: q.Maxt, Slot: q.Slot})
 		},
 		Call: c.Call,
-		Lost: func(id placement.NodeID) (repair.Loss, bool) {
+		Lost: func(id placement.NodeID) (placement.HintLoss, bool) {
 			// A node that is behind may seem to have restored samples, because it has not deleted them yet. It asks again later.
 			l, ok := r.outbox.Lost(id)
-			return repair.Loss(l), ok && !r.deleter.IsBehind(id)
+			return l, ok && !r.deleter.IsBehind(id)
 		},
-		Repaired: func(id placement.NodeID, l repair.Loss) error { return r.outbox.Repaired(id, outbox.Loss(l)) },
+		Repaired: r.outbox.Repaired,
 		Fetch:    r.fetch, Quarantine: r.quarantine, Lacking: r.lackingNodes, Unrecoverable: r.unrecoverable,
 		Deleting: func() bool { return r.deleter.IsBehind(c.Self()) },
 		Closed: func(ctx context.Context, g repair.Gap) error {
@@ -118,7 +117,7 @@ func (r *member) watchDamage(ctx context.Context) error {
 
 // damaged adds a gap for a corrupt part, so that queries read other replicas until it is repaired. If no other node has
 // the samples, it adds none: queries then fail, which is better than an incomplete answer without a warning.
-func (r *member) damaged(d storage.DamageInfo) {
+func (r *member) damaged(d integrity.Damage) {
 	known := slices.ContainsFunc(r.repairer.Gaps(), func(g repair.Gap) bool { return slices.Contains(g.Parts, d.Part) })
 	if !known && !othersHold(r.cluster.Placement(), r.cluster.Self()) {
 		r.node.logger.Error("A part is corrupt, and no other node has its samples", "part", d.Part, "err", d.Err)

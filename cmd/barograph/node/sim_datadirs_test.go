@@ -16,9 +16,9 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/replica/rescue"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
-	"github.com/barograph-db/barograph/storage"
 	"github.com/barograph-db/barograph/storage/base/durable"
 	"github.com/barograph-db/barograph/storage/block"
+	"github.com/barograph-db/barograph/storage/integrity"
 	"github.com/barograph-db/barograph/storage/keys"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -145,7 +145,7 @@ func (d *dataDirs) alarmThatHasEnded() {
 	hook := d.addWebhook()
 	d.standaloneNodeWithLoss()
 	require.Contains(d.t, hook.statuses(lossAlarm), "firing")
-	require.NoError(d.t, d.victim.mem.Remove(d.pathOf(storage.LossFile)))
+	require.NoError(d.t, d.victim.mem.Remove(d.pathOf(integrity.LossFile)))
 
 	d.delay = overRestoredHold
 	d.reset = func() { hook.forget(lossAlarm) }
@@ -165,7 +165,7 @@ func (d *dataDirs) restoredSnapshotWithLoss() {
 	d.standaloneNodeWithLoss()
 	d.startReady()
 	d.restoreOwnSnapshot(d.victim)
-	for _, name := range []string{storage.LossFile, "latest-loss"} { // A snapshot has neither.
+	for _, name := range []string{integrity.LossFile, "latest-loss"} { // A snapshot has neither.
 		require.NoError(d.t, d.victim.mem.Remove(d.pathOf(name)))
 	}
 }

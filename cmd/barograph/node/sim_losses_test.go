@@ -15,6 +15,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/storage"
 	"github.com/barograph-db/barograph/storage/base/durable"
+	"github.com/barograph-db/barograph/storage/integrity"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
@@ -234,7 +235,7 @@ func (m *losing) standaloneWAL() {
 		require.Contains(m.t, m.countAt(n, m.late), `"cause":"lost"`)
 		require.NotContains(m.t, m.countAt(n, time.Now().Add(2*time.Hour)), "warnings")
 	}
-	require.NoError(m.t, n.mem.Remove(filepath.Join(n.cfg.Storage.Path, storage.LossFile)))
+	require.NoError(m.t, n.mem.Remove(filepath.Join(n.cfg.Storage.Path, integrity.LossFile)))
 	require.NotContains(m.t, m.countAt(n, m.late), "warnings")
 	time.Sleep(time.Second)
 	require.NotContains(m.t, m.problemsOf(n), "samples-lost")
@@ -252,7 +253,7 @@ func (m *losing) standaloneLosesTwice() {
 	afterFirstLoss := fmt.Sprintf("/api/v1/query?query=some[1s]&time=%d", time.Now().Unix()+1)
 	m.write(n)
 	m.stop(n)
-	path := filepath.Join(n.cfg.Storage.Path, storage.LossFile)
+	path := filepath.Join(n.cfg.Storage.Path, integrity.LossFile)
 	record, err := durable.Read(n.mem, path, 1<<10)
 	require.NoError(m.t, err)
 	require.NoError(m.t, durable.Replace(n.mem, path, record))

@@ -9,11 +9,11 @@ import (
 	"github.com/barograph-db/barograph/cluster/catalog"
 	"github.com/barograph-db/barograph/cluster/completeness"
 	"github.com/barograph-db/barograph/cluster/protocol"
-	"github.com/barograph-db/barograph/cmd/barograph/internal/losses"
+	"github.com/barograph-db/barograph/cluster/replica/losses"
 	"github.com/barograph-db/barograph/cmd/barograph/process/datadir"
 	"github.com/barograph-db/barograph/ingest/bulk"
-	"github.com/barograph-db/barograph/storage"
 	"github.com/barograph-db/barograph/storage/coverage"
+	"github.com/barograph-db/barograph/storage/integrity"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -89,7 +89,7 @@ func (s *stack) inheritSnapshotLoss() error {
 			return fmt.Errorf("record that the snapshot lacks samples: %w", err)
 		}
 	}
-	if inCluster && s.db.Loss() == storage.SnapshotIncomplete {
+	if inCluster && s.db.Loss() == integrity.SnapshotIncomplete {
 		return fmt.Errorf("--storage.path=%s: a cluster can't start on a snapshot that lacks samples or files. Start the node on an empty directory, "+
 			"and add the snapshot with barograph import, which says what is missing", s.cfg.Storage.Path)
 	}
@@ -98,11 +98,11 @@ func (s *stack) inheritSnapshotLoss() error {
 
 func (s *stack) snapshotLacksSamples() bool {
 	fs, dir := s.cfg.disk, s.cfg.Storage.Path
-	if s.db.Created() && s.db.Loss() == storage.NoLoss { // The copy of a snapshot may lack its whole store.
+	if s.db.Created() && s.db.Loss() == integrity.NoLoss { // The copy of a snapshot may lack its whole store.
 		_, err := fs.Stat(fs.PathJoin(dir, catalog.SnapshotFile))
 		return err == nil
 	}
-	if s.db.Loss() != storage.SnapshotRestored {
+	if s.db.Loss() != integrity.SnapshotRestored {
 		return false
 	}
 	if name := s.missingSnapshotFile(); name != "" {

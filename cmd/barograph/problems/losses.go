@@ -6,13 +6,14 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/storage"
+	"github.com/barograph-db/barograph/storage/integrity"
 )
 
 const samplesLost = "samples-lost"
 
 // StorageLoss is what the data directory of a standalone node has lost. In a cluster, repair takes care of that.
 type StorageLoss struct {
-	Cause storage.Loss
+	Cause integrity.Loss
 	// File records the loss until the operator acknowledges it, or deletes the file.
 	File string
 }
@@ -22,11 +23,11 @@ func (c *checker) storageLoss() StorageLoss {
 		return StorageLoss{}
 	}
 	dir := c.opts.Flags.Storage.Path
-	return StorageLoss{Cause: storage.RecordedLoss(c.opts.FS, dir), File: absolute(filepath.Join(dir, storage.LossFile))}
+	return StorageLoss{Cause: storage.RecordedLoss(c.opts.FS, dir), File: absolute(filepath.Join(dir, integrity.LossFile))}
 }
 
 // WatchLostParts makes the monitor report the parts that a standalone node can't open.
-func (m *Monitor) WatchLostParts(lost func() []storage.LostPart) { m.lostParts.Store(&lost) }
+func (m *Monitor) WatchLostParts(lost func() []integrity.LostPart) { m.lostParts.Store(&lost) }
 
 func (l *list) lostParts() {
 	for _, part := range l.LostParts {
@@ -54,7 +55,7 @@ func (l *list) lossRemedy(onPrimary string) string {
 
 // losses adds that samples may be lost for good.
 func (l *list) losses() {
-	if loss := l.StorageLoss; loss.Cause != storage.NoLoss {
+	if loss := l.StorageLoss; loss.Cause != integrity.NoLoss {
 		remedy := l.lossRemedy("Restore a backup, or accept the loss.")
 		p := Problem{
 			ID:      samplesLost,

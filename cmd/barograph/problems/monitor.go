@@ -21,6 +21,7 @@ import (
 	"github.com/barograph-db/barograph/ruler/alertmanager"
 	"github.com/barograph-db/barograph/ruler/ledger"
 	"github.com/barograph-db/barograph/storage"
+	"github.com/barograph-db/barograph/storage/integrity"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -57,7 +58,7 @@ type Monitor struct {
 	backupError   atomic.Pointer[func() string]
 	backupVotes   atomic.Pointer[func() backup.Votes]
 	engine        atomic.Pointer[querier.Engine]
-	lostParts     atomic.Pointer[func() []storage.LostPart]
+	lostParts     atomic.Pointer[func() []integrity.LostPart]
 	formerCluster atomic.Pointer[string]
 	colliding     atomic.Pointer[func() (series.Labels, bool)]
 	queryLogError atomic.Pointer[func() error]

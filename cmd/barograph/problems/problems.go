@@ -9,11 +9,12 @@ import (
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cluster/backup"
 	"github.com/barograph-db/barograph/cluster/links"
+	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cluster/replica/horizon"
 	"github.com/barograph-db/barograph/cluster/retentionrules"
 	"github.com/barograph-db/barograph/ingest/remotewrite/sender"
-	"github.com/barograph-db/barograph/querier/plan"
 	"github.com/barograph-db/barograph/storage"
+	"github.com/barograph-db/barograph/storage/integrity"
 )
 
 // Severity says how urgent a problem is.
@@ -64,13 +65,13 @@ type Known struct {
 	// Unanswered is the time range for which queries fail; nil if none do.
 	Unanswered *Span
 	// Lost is zero unless samples were lost with removed nodes, or on too many replicas.
-	Lost plan.Loss
+	Lost placement.Loss
 	// Shortfall has the days that only some replicas still have.
 	Shortfall horizon.Shortfall
 	// StorageLoss is zero unless a standalone node has lost samples.
 	StorageLoss StorageLoss
 	// LostParts are the parts of a standalone node whose headers are corrupt.
-	LostParts []storage.LostPart
+	LostParts []integrity.LostPart
 	// Silent are the IDs of nodes that are alive in gossip, but do not answer RPCs.
 	Silent []string
 	// DialErrors has the last connection error of silent nodes, by their IDs.

@@ -43,14 +43,6 @@ type Outbox struct {
 	}
 }
 
-// Gap is a time range for which a peer lacks acknowledged samples.
-type Gap struct {
-	Peer placement.NodeID
-	// From and To are inclusive, in milliseconds. To is undefined for an open gap.
-	From, To int64
-	Open     bool
-}
-
 // Open opens the outbox in its directory, which it creates. A corrupt one is replaced.
 func Open(opts Options) (*Outbox, error) {
 	opts.EnsureDefaults()
@@ -269,9 +261,10 @@ func (o *Outbox) Put(peer placement.NodeID, f *frame.Frame, labels Labels) error
 	return nil
 }
 
-// Gaps returns the gaps of all peers, sorted by ID. A peer may have two: an open one, and one for lost samples.
-func (o *Outbox) Gaps() []Gap {
-	var gaps []Gap
+// Gaps returns the times for which peers lack acknowledged samples, sorted by ID. A peer may have two gaps: an open one, and one
+// for lost samples.
+func (o *Outbox) Gaps() []placement.Gap {
+	var gaps []placement.Gap
 	for _, q := range o.queues() {
 		gaps = append(gaps, q.gaps()...)
 	}
@@ -333,20 +326,14 @@ func (o *Outbox) change() {
 	}
 }
 
-// Loss describes samples that a peer lacks and that are not buffered any more.
-type Loss struct {
-	// From and To are inclusive, in milliseconds.
-	From, To int64
-	// Number changes with each loss, and is random after a restart.
-	Number uint64
-}
-
 // Lost returns the peer's lost samples; false if there are none.
-func (o *Outbox) Lost(peer placement.NodeID) (Loss, bool) { return o.queue(peer).loss() }
+func (o *Outbox) Lost(peer placement.NodeID) (placement.HintLoss, bool) { return o.queue(peer).loss() }
 
 // Repaired records that the peer has the lost samples now. It has no effect if more samples were lost since, or the outbox
 // was reopened.
-func (o *Outbox) Repaired(peer placement.NodeID, l Loss) error { return o.queue(peer).repaired(l) }
+func (o *Outbox) Repaired(peer placement.NodeID, l placement.HintLoss) error {
+	return o.queue(peer).repaired(l)
+}
 
 // Forget drops everything for a peer that was removed.
 func (o *Outbox) Forget(peer placement.NodeID) error { return o.queue(peer).forget() }

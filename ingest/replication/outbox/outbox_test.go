@@ -105,7 +105,7 @@ func TestDelivers(t *testing.T) {
 		Exemplars:  []frame.Exemplar{{Ref: 10, T: 5000, V: 1, Labels: series.FromStrings("trace", "x")}},
 		Metadata:   []frame.Metadata{{Metric: "m", Type: "counter"}},
 	})
-	require.Equal(t, []Gap{{Peer: peer(1), From: 1000, Open: true}}, o.Gaps())
+	require.Equal(t, []placement.Gap{{Node: peer(1), Mint: 1000, Maxt: math.MaxInt64}}, o.Gaps())
 	require.Equal(t, []placement.NodeID{peer(1)}, o.Waiting())
 	require.Positive(t, o.Bytes(peer(1)))
 	<-o.Wake()
@@ -202,22 +202,21 @@ func TestGivesUpTheOldest(t *testing.T) {
 	}
 	gaps := o.Gaps()
 	require.Len(t, gaps, 2)
-	require.Equal(t, Gap{Peer: peer(1), From: 0, Open: true}, gaps[0])
+	require.Equal(t, placement.Gap{Node: peer(1), Mint: 0, Maxt: math.MaxInt64}, gaps[0])
 	lost := gaps[1]
-	require.False(t, lost.Open)
-	require.Zero(t, lost.From)
-	require.Less(t, lost.To, int64(frames))
+	require.Zero(t, lost.Mint)
+	require.Less(t, lost.Maxt, int64(frames))
 
 	require.NoError(t, o.Close())
 	o = openTest(t, fs, bounds)
 	require.Equal(t, gaps, o.Gaps())
 	got := newInbox()
 	require.NoError(t, o.Deliver(t.Context(), peer(1), got.send))
-	require.Len(t, got.got, int(frames-1-lost.To)*20, "all frames but the lost ones")
-	require.Equal(t, []Gap{lost}, o.Gaps())
+	require.Len(t, got.got, int(frames-1-lost.Maxt)*20, "all frames but the lost ones")
+	require.Equal(t, []placement.Gap{lost}, o.Gaps())
 	l, ok := o.Lost(peer(1))
 	require.True(t, ok)
-	require.Equal(t, Loss{From: lost.From, To: lost.To, Number: l.Number}, l)
+	require.Equal(t, placement.HintLoss{From: lost.Mint, To: lost.Maxt, Number: l.Number}, l)
 	older := l
 	older.Number--
 	require.NoError(t, o.Repaired(peer(1), older), "more frames of the same time were lost since")
@@ -265,7 +264,7 @@ func TestGiveUp(t *testing.T) {
 		require.NoError(t, o.Deliver(t.Context(), peer(byte(i)), got.send))
 		require.Len(t, got.got, want)
 	}
-	require.Equal(t, []Gap{{Peer: peer(0), From: 20, To: 20}}, o.Gaps())
+	require.Equal(t, []placement.Gap{{Node: peer(0), Mint: 20, Maxt: 20}}, o.Gaps())
 }
 
 // meteredFS is a disk that reports a given size and free space.
@@ -378,7 +377,7 @@ func TestDamage(t *testing.T) {
 	got := newInbox()
 	require.NoError(t, o.Deliver(t.Context(), peer(1), got.send))
 	require.Len(t, got.got, 8)
-	require.Equal(t, []Gap{{Peer: peer(1), From: 2, To: 2}}, o.Gaps())
+	require.Equal(t, []placement.Gap{{Node: peer(1), Mint: 2, Maxt: 2}}, o.Gaps())
 }
 
 // Whatever happens to a file, the outbox opens or returns instructions, and a peer with buffered frames has a gap, or Known
@@ -436,8 +435,8 @@ func TestDamagedStore(t *testing.T) {
 			got := newInbox()
 			require.NoError(t, o.Deliver(t.Context(), peer(1), got.send))
 			if gaps := o.Gaps(); len(got.got) < 300 {
-				require.Equal(t, []Gap{{Peer: peer(1), From: 0, To: gaps[0].To}}, gaps, "%s %s", name, how)
-				require.GreaterOrEqual(t, gaps[0].To, int64(99))
+				require.Equal(t, []placement.Gap{{Node: peer(1), Mint: 0, Maxt: gaps[0].Maxt}}, gaps, "%s %s", name, how)
+				require.GreaterOrEqual(t, gaps[0].Maxt, int64(99))
 			}
 			require.NoError(t, o.Close())
 		}
@@ -513,7 +512,7 @@ func TestGolden(t *testing.T) {
 	require.NoError(t, db.Close())
 	o := openTest(t, fs)
 	defer o.Close()
-	require.Equal(t, []Gap{{Peer: peer(1), From: 1000, Open: true}, {Peer: peer(2), From: -5, To: 5}}, o.Gaps())
+	require.Equal(t, []placement.Gap{{Node: peer(1), Mint: 1000, Maxt: math.MaxInt64}, {Node: peer(2), Mint: -5, Maxt: 5}}, o.Gaps())
 	want, got := newInbox(), newInbox()
 	want.add(frameAt(1000, 1, 2), labelsOf)
 	want.add(frameAt(2000, 1, 2, 3), labelsOf)
@@ -559,7 +558,7 @@ func TestLose(t *testing.T) {
 	require.NoError(t, o.Close())
 	o = openTest(t, crashed)
 	defer o.Close()
-	require.Equal(t, []Gap{{Peer: peer(1), From: 10, To: 20}, {Peer: peer(2), From: 10, To: 20}}, o.Gaps())
+	require.Equal(t, []placement.Gap{{Node: peer(1), Mint: 10, Maxt: 20}, {Node: peer(2), Mint: 10, Maxt: 20}}, o.Gaps())
 
 	l, _ := o.Lost(peer(1))
 	require.NoError(t, o.Lose([]placement.NodeID{peer(1)}, 12, 13))

@@ -3,6 +3,7 @@ package outbox
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"sync"
 
@@ -230,15 +231,15 @@ func (q *queue) closeGapLocked() error {
 	return nil
 }
 
-func (q *queue) gaps() []Gap {
+func (q *queue) gaps() []placement.Gap {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	var gaps []Gap
+	var gaps []placement.Gap
 	if len(q.mu.segments) > 0 {
-		gaps = append(gaps, Gap{Peer: q.peer, From: q.mu.gap.from, Open: true})
+		gaps = append(gaps, placement.Gap{Node: q.peer, Mint: q.mu.gap.from, Maxt: math.MaxInt64})
 	}
 	if lost := q.mu.gap.lost; !lost.empty() {
-		gaps = append(gaps, Gap{Peer: q.peer, From: lost.from, To: lost.to})
+		gaps = append(gaps, placement.Gap{Node: q.peer, Mint: lost.from, Maxt: lost.to})
 	}
 	return gaps
 }
@@ -249,15 +250,15 @@ func (q *queue) waiting() bool {
 	return len(q.mu.segments) > 0
 }
 
-func (q *queue) loss() (Loss, bool) {
+func (q *queue) loss() (placement.HintLoss, bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	lost := q.mu.gap.lost
-	return Loss{From: lost.from, To: lost.to, Number: q.mu.losses}, !lost.empty()
+	return placement.HintLoss{From: lost.from, To: lost.to, Number: q.mu.losses}, !lost.empty()
 }
 
 // repaired clears the loss, unless more was lost since.
-func (q *queue) repaired(l Loss) error {
+func (q *queue) repaired(l placement.HintLoss) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.mu.losses != l.Number || q.mu.gap.lost != (span{l.From, l.To}) {

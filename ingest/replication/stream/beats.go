@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
 )
 
@@ -50,7 +51,7 @@ type Beats struct {
 		sync.Mutex
 		pairs map[placement.NodeID]*pair
 		// goodbyes has the goodbye of each node that has not connected since.
-		goodbyes map[placement.NodeID]ReceivedStatus
+		goodbyes map[placement.NodeID]peers.Heartbeat
 		stopped  []placement.NodeID // the keys of goodbyes; replaced, never modified
 		// lastHeard is the time of each node's last status. It outlives the streams.
 		lastHeard map[placement.NodeID]time.Time
@@ -61,7 +62,7 @@ type Beats struct {
 // reports whether frames for a node are buffered in the outbox.
 func NewBeats(epoch func() uint64, behind func(placement.NodeID) bool) *Beats {
 	b := &Beats{epoch: epoch, behind: behind}
-	b.mu.pairs, b.mu.goodbyes = map[placement.NodeID]*pair{}, map[placement.NodeID]ReceivedStatus{}
+	b.mu.pairs, b.mu.goodbyes = map[placement.NodeID]*pair{}, map[placement.NodeID]peers.Heartbeat{}
 	b.mu.lastHeard = map[placement.NodeID]time.Time{}
 	return b
 }
@@ -93,36 +94,20 @@ func (b *Beats) dropGoodbyeLocked(node placement.NodeID) {
 	}
 }
 
-// ReceivedStatus is the last status received from a node.
-type ReceivedStatus struct {
-	Node placement.NodeID
-	// At is when it was received or, for an answer, when it was requested. Nothing is received from a stream that waits for
-	// the store.
-	At time.Time
-	// Behind is set if the other node has buffered frames for this one.
-	Behind bool
-	// Epoch is the epoch of the placement with which the other node writes.
-	Epoch uint64
-	// Goodbye is set if the other node has shut down cleanly with an empty outbox, and has not connected since.
-	Goodbye bool
-	// Stopped lists the nodes whose last message to the other node was a goodbye. It is read-only.
-	Stopped []placement.NodeID
-}
-
 // Received returns the status received over all open streams, and the goodbyes, sorted by node. If there are several for a node, those with
 // Behind come last: a stream that waited for the store may just have delivered an old status.
-func (b *Beats) Received() []ReceivedStatus {
+func (b *Beats) Received() []peers.Heartbeat {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	list := slices.Collect(maps.Values(b.mu.goodbyes))
 	for node, p := range b.mu.pairs {
 		for l := range p.lines {
 			if !l.at.IsZero() {
-				list = append(list, ReceivedStatus{Node: node, At: l.at, Behind: l.said.behind, Epoch: l.said.epoch, Stopped: l.said.stopped})
+				list = append(list, peers.Heartbeat{Node: node, At: l.at, Behind: l.said.behind, Epoch: l.said.epoch, Stopped: l.said.stopped})
 			}
 		}
 	}
-	slices.SortFunc(list, func(a, b ReceivedStatus) int {
+	slices.SortFunc(list, func(a, b peers.Heartbeat) int {
 		return cmp.Or(a.Node.Compare(b.Node), cmp.Compare(btoi(a.Behind), btoi(b.Behind)), a.At.Compare(b.At))
 	})
 	return list
@@ -258,7 +243,7 @@ func (l *line) hearAsOf(at time.Time, w nodeStatus) {
 	}
 	// A goodbye on an older stream may be from the previous process.
 	if w.goodbye && l.pair.incoming == l && len(l.mu.goodbyes) < maxStopped {
-		l.mu.goodbyes[l.node] = ReceivedStatus{Node: l.node, At: at, Epoch: w.epoch, Goodbye: true}
+		l.mu.goodbyes[l.node] = peers.Heartbeat{Node: l.node, At: at, Epoch: w.epoch, Goodbye: true}
 		l.mu.stopped = slices.Collect(maps.Keys(l.mu.goodbyes))
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
@@ -144,7 +145,7 @@ func TestWords(t *testing.T) {
 			nodes[0].epoch.Store(uint64(i))
 			time.Sleep(2 * (beatEvery + jitter))
 			for _, h := range nodes[1].beats.Received() {
-				require.Equal(t, ReceivedStatus{Node: peerNode, At: h.At, Behind: keeps, Epoch: uint64(i)}, h)
+				require.Equal(t, peers.Heartbeat{Node: peerNode, At: h.At, Behind: keeps, Epoch: uint64(i)}, h)
 			}
 			nodes[0].behind.Store(!keeps)
 			time.Sleep(beatEvery)
@@ -154,7 +155,7 @@ func TestWords(t *testing.T) {
 			require.True(t, heard[1].Behind)
 		}
 		for _, h := range nodes[0].beats.Received() {
-			require.Equal(t, ReceivedStatus{Node: testNode, At: h.At}, h)
+			require.Equal(t, peers.Heartbeat{Node: testNode, At: h.At}, h)
 		}
 		for _, n := range nodes {
 			n.stop()
@@ -175,10 +176,10 @@ func TestGoodbye(t *testing.T) {
 		leaves.epoch.Store(7)
 		leaves.beats.SayGoodbye()
 		leaves.stop()
-		goodbye := ReceivedStatus{Node: testNode, At: time.Now(), Epoch: 7, Goodbye: true}
+		goodbye := peers.Heartbeat{Node: testNode, At: time.Now(), Epoch: 7, Goodbye: true}
 		stays.stop()
 		time.Sleep(time.Minute)
-		require.Equal(t, []ReceivedStatus{goodbye}, stays.beats.Received())
+		require.Equal(t, []peers.Heartbeat{goodbye}, stays.beats.Received())
 		require.Empty(t, leaves.beats.Received(), "the other node has stopped without one")
 		require.True(t, stays.beats.Unresponsive(testNode, 0))
 		require.False(t, stays.beats.Unresponsive(testNode, time.Hour))

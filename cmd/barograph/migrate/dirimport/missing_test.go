@@ -18,8 +18,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/catalog"
 	"github.com/barograph-db/barograph/cluster/peers/peerstest"
 	"github.com/barograph-db/barograph/cluster/placement"
-	"github.com/barograph-db/barograph/cluster/replica/horizon"
-	nodelosses "github.com/barograph-db/barograph/cmd/barograph/internal/losses"
+	nodelosses "github.com/barograph-db/barograph/cluster/replica/losses"
 	"github.com/barograph-db/barograph/storage/base/durable"
 	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/series"
@@ -130,10 +129,10 @@ func TestDirectoriesOfMembers(t *testing.T) {
 	shards := &series.ShardSet{Bits: shardBits}
 	shards.Add(0)
 	latest := nodelosses.OpenLatest(vfs.Default, dirs[1], slog.New(slog.DiscardHandler))
-	latest.ObserveCluster(horizon.Loss{Shards: shards, Before: march(2)}, time.Now())
+	latest.ObserveCluster(placement.Loss{Shards: shards, Before: march(2)}, time.Now())
 	require.ErrorContains(t, newFakeServer(t).run(Options{}, dirs...), "samples until 2024-03-01T23:59:59Z that may be missing from "+dirs[1])
 
-	latest.ObserveCluster(horizon.Loss{}, time.Now())
+	latest.ObserveCluster(placement.Loss{}, time.Now())
 	require.NoError(t, newFakeServer(t).run(Options{}, dirs...))
 }
 

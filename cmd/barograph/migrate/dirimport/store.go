@@ -18,12 +18,13 @@ import (
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cluster/catalog"
 	"github.com/barograph-db/barograph/cluster/replica/horizon"
-	nodelosses "github.com/barograph-db/barograph/cmd/barograph/internal/losses"
+	nodelosses "github.com/barograph-db/barograph/cluster/replica/losses"
 	"github.com/barograph-db/barograph/cmd/barograph/migrate/overlay"
 	"github.com/barograph-db/barograph/cmd/barograph/migrate/spool"
 	"github.com/barograph-db/barograph/storage"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/coverage"
+	"github.com/barograph-db/barograph/storage/integrity"
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/wal"
 )
@@ -61,7 +62,7 @@ func (s *store) has(name string) bool {
 // expectsSnapshotFiles reports whether the directory is a snapshot that was taken with a catalog and a coverage. Snapshots have had
 // those for as long as they have had a version. A node that starts on one deletes both files, and creates a write-ahead log.
 func (s *store) expectsSnapshotFiles() bool {
-	return s.db.Loss() == storage.SnapshotRestored && s.has("version") && !s.has("wal")
+	return s.db.Loss() == integrity.SnapshotRestored && s.has("version") && !s.has("wal")
 }
 
 // belongsToSite reports whether the directory is that of a node with barograph.follow.
@@ -78,7 +79,7 @@ func openStore(path string, lost func(error)) (*store, error) {
 		FS: fs, Retention: allTimes, CacheBytes: storeCacheBytes,
 		Events: storage.Events{
 			WAL: wal.Events{Damaged: func(d wal.Damage) { lost(fmt.Errorf("%s: corrupt records of the write-ahead log", d.Path)) }},
-			Damaged: func(d storage.DamageInfo) {
+			Damaged: func(d integrity.Damage) {
 				if !opened.Load() {
 					s.lost(fmt.Errorf("the part %s, %s: %w", d.Part, between(series.Span{Mint: d.Mint, Maxt: d.Maxt}), d.Err))
 				}
@@ -89,7 +90,7 @@ func openStore(path string, lost func(error)) (*store, error) {
 		return nil, fmt.Errorf("open %s: %w", path, err)
 	}
 	s.db = db
-	if db.Created() && db.Loss() == storage.NoLoss {
+	if db.Created() && db.Loss() == integrity.NoLoss {
 		s.lost(errors.New("all samples, because its folder store is empty"))
 	}
 	s.readLosses(dir)

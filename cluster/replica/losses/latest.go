@@ -9,7 +9,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/barograph-db/barograph/cluster/replica/horizon"
+	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/storage/base/durable"
 )
 
@@ -71,7 +71,7 @@ func (l *Latest) record() latestRecord {
 }
 
 // ObserveCluster records the loss that the cluster reports, which may be none. It writes to disk only after a change.
-func (l *Latest) ObserveCluster(lost horizon.Loss, now time.Time) {
+func (l *Latest) ObserveCluster(lost placement.Loss, now time.Time) {
 	var reported extent
 	if lost.Shards != nil {
 		reported = extent{Before: lost.Before, Shards: lost.Shards.Len()}

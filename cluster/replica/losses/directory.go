@@ -8,8 +8,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/barograph-db/barograph/cluster/replica/repair"
-	"github.com/barograph-db/barograph/storage"
 	"github.com/barograph-db/barograph/storage/coverage"
+	"github.com/barograph-db/barograph/storage/integrity"
 )
 
 // Directory is the data directory of a stopped node, which knows what that node has lost.
@@ -27,7 +27,7 @@ func OpenDirectory(fs vfs.FS, path string) Directory {
 
 // Losses returns what the cluster has lost and nobody has acknowledged, and what this replica has lost and not repaired. verdict is
 // that of its storage.
-func (d Directory) Losses(verdict storage.Loss, now time.Time) (cluster, replica coverage.Coverage, _ error) {
+func (d Directory) Losses(verdict integrity.Loss, now time.Time) (cluster, replica coverage.Coverage, _ error) {
 	latest := OpenLatest(d.fs, d.path, slog.New(slog.DiscardHandler))
 	if reported := latest.record().Reported; reported.Shards > 0 {
 		cluster = coverage.Lacking(coverage.Missing{Cause: coverage.Lost, Mint: math.MinInt64, Maxt: reported.Before - 1})

@@ -1,6 +1,7 @@
 package losses
 
 import (
+	"context"
 	"log/slog"
 	"time"
 
@@ -8,9 +9,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/barograph-db/barograph/cluster/peers"
+	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cluster/replica/repair"
-	"github.com/barograph-db/barograph/ingest/replication/outbox"
-	"github.com/barograph-db/barograph/storage"
+	"github.com/barograph-db/barograph/storage/changes"
+	"github.com/barograph-db/barograph/storage/integrity"
 )
 
 // Options of a Detector. All are required.
@@ -19,8 +21,8 @@ type Options struct {
 	// IsNew is set if this node has just got its ID.
 	IsNew bool
 
-	DB       *storage.DB
-	Outbox   *outbox.Outbox
+	Store    Store
+	Hints    Hints
 	Repairer *repair.Repairer
 	// GapsChanged must make queries respect the gaps of the Repairer and of the Detector. Only Run calls it.
 	GapsChanged func()
@@ -36,4 +38,24 @@ type Options struct {
 	FS         vfs.FS
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
+}
+
+// Store is this node's storage. Package storage describes the methods.
+type Store interface {
+	Created() bool
+	Loss() integrity.Loss
+	ForgetLoss() error
+	Flush(context.Context) error
+
+	SyncedStamp() changes.Stamp
+	StampAdvanced() <-chan struct{}
+	Knows(changes.Stamp) bool
+}
+
+// Hints is this node's outbox.
+type Hints interface {
+	// Gaps returns the times for which other nodes lack samples that this one has acknowledged.
+	Gaps() []placement.Gap
+	// Lose records that nodes lack samples of a time range, for which there are no hints.
+	Lose(nodes []placement.NodeID, mint, maxt int64) error
 }

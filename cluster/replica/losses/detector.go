@@ -13,8 +13,8 @@ import (
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cluster/replica/repair"
 	"github.com/barograph-db/barograph/cluster/rpc"
-	"github.com/barograph-db/barograph/storage"
 	"github.com/barograph-db/barograph/storage/changes"
+	"github.com/barograph-db/barograph/storage/integrity"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -55,7 +55,7 @@ func Open(opts Options) (*Detector, error) {
 
 	if opts.IsNew { // No other node knows it, or has relied on its samples.
 		close(d.verified)
-		return d, opts.DB.ForgetLoss()
+		return d, opts.Store.ForgetLoss()
 	}
 
 	// The file of repair may have been the only record of a loss.
@@ -66,18 +66,18 @@ func Open(opts Options) (*Detector, error) {
 	}
 
 	// The storage can't tell a new store from one that an earlier release has lost together with its WAL.
-	loss := opts.DB.Loss()
-	if opts.DB.Created() {
-		loss = storage.StoreMissing
+	loss := opts.Store.Loss()
+	if opts.Store.Created() {
+		loss = integrity.StoreMissing
 	}
 
-	if loss == storage.SnapshotRestored && opts.Peers.Placement() == nil { // It brings the snapshot into a new cluster.
+	if loss == integrity.SnapshotRestored && opts.Peers.Placement() == nil { // It brings the snapshot into a new cluster.
 		return d, nil
 	}
 
 	// After an error the gap is in memory, and the storage reports the loss again at the next start, except for a snapshot.
 	err := d.adoptVerdict(loss)
-	if err != nil && loss == storage.SnapshotRestored {
+	if err != nil && loss == integrity.SnapshotRestored {
 		return nil, fmt.Errorf("schedule the repair of an incomplete snapshot: %w", err)
 	}
 	if err != nil {
@@ -87,35 +87,35 @@ func Open(opts Options) (*Detector, error) {
 }
 
 // adoptVerdict opens the gaps for a verdict of the storage.
-func (d *Detector) adoptVerdict(loss storage.Loss) error {
+func (d *Detector) adoptVerdict(loss integrity.Loss) error {
 	switch loss {
-	case storage.NoLoss:
+	case integrity.NoLoss:
 		return nil
-	case storage.TornTail:
+	case integrity.TornTail:
 		// This happens on all nodes if they lose power together, so the samples that this one has acknowledged still count as stored.
 		reach := tailReach.Milliseconds()
 		return d.opts.Repairer.Lacks(repair.Gap{From: max(d.opts.LastRun, math.MinInt64+reach) - reach, To: d.startedAt()})
-	case storage.UnsyncedTail: // Likewise, but acknowledged samples of any age may be missing.
+	case integrity.UnsyncedTail: // Likewise, but acknowledged samples of any age may be missing.
 		return d.opts.Repairer.Lacks(repair.Gap{From: math.MinInt64, To: d.startedAt() + d.opts.MaxAhead.Milliseconds()})
 	}
 
 	if err := d.openGaps(loss.String()); err != nil {
 		return err
 	}
-	d.reincarnate(0, loss == storage.SnapshotRestored)
+	d.reincarnate(0, loss == integrity.SnapshotRestored)
 	if err := d.save(); err != nil {
 		return err
 	}
-	return d.opts.DB.ForgetLoss()
+	return d.opts.Store.ForgetLoss()
 }
 
 // replaceCorruptWAL flushes the head, which truncates the WAL. Otherwise each start until the next flush would take the same
 // corrupt records for a new loss.
 func (d *Detector) replaceCorruptWAL(ctx context.Context) {
-	if d.opts.DB.Loss() != storage.WALCorrupt {
+	if d.opts.Store.Loss() != integrity.WALCorrupt {
 		return
 	}
-	err := d.opts.DB.Flush(ctx)
+	err := d.opts.Store.Flush(ctx)
 	if err != nil && ctx.Err() == nil {
 		d.opts.Logger.Warn("Could not replace the corrupt write-ahead log; the next flush does that", "err", err)
 	}
@@ -123,7 +123,7 @@ func (d *Detector) replaceCorruptWAL(ctx context.Context) {
 
 // verify compares the stamp that a witness remembers with the storage. If it returns nil, the stamp may be replaced.
 func (d *Detector) verify(remembered stamp) error {
-	if remembered.Life == 0 || d.opts.DB.Knows(changes.Stamp{Life: remembered.Life, Count: remembered.Count}) {
+	if remembered.Life == 0 || d.opts.Store.Knows(changes.Stamp{Life: remembered.Life, Count: remembered.Count}) {
 		return nil
 	}
 	defer d.opts.GapsChanged()
@@ -145,7 +145,7 @@ func (d *Detector) verify(remembered stamp) error {
 	if len(hinted) == 0 {
 		return nil
 	}
-	return d.opts.Outbox.Lose(hinted, math.MinInt64, d.startedAt()+d.opts.MaxAhead.Milliseconds())
+	return d.opts.Hints.Lose(hinted, math.MinInt64, d.startedAt()+d.opts.MaxAhead.Milliseconds())
 }
 
 // openGaps records that this node has lost samples. These may be late or imported ones, so they can be of any age.

@@ -1,6 +1,6 @@
 // Package losses finds out whether the replicas of this node have lost samples while it was down, and gives repair a gap if so.
 //
-// The storage notices when a part of its data directory is missing, corrupt or older than the rest (storage.Loss). But a volume
+// The storage notices when a part of its data directory is missing, corrupt or older than the rest (integrity.Loss). But a volume
 // that was rolled back as a whole is consistent, so only other nodes can tell. The nodes that share shards with this one are its
 // witnesses:
 //

@@ -96,7 +96,7 @@ func (d *Detector) watchStamp(ctx context.Context, stamps chan<- stamp) {
 		next := d.ownStamp()
 		if next.equal(last) {
 			select {
-			case <-d.opts.DB.StampAdvanced():
+			case <-d.opts.Store.StampAdvanced():
 			case <-tick.C:
 			case <-ctx.Done():
 			}
@@ -114,10 +114,10 @@ func (d *Detector) watchStamp(ctx context.Context, stamps chan<- stamp) {
 
 // ownStamp returns this node's stamp, without the incarnation.
 func (d *Detector) ownStamp() stamp {
-	synced := d.opts.DB.SyncedStamp()
+	synced := d.opts.Store.SyncedStamp()
 	s := stamp{Life: synced.Life, Count: synced.Count}
-	for _, g := range d.opts.Outbox.Gaps() {
-		s.Hinted = append(s.Hinted, g.Peer.String())
+	for _, g := range d.opts.Hints.Gaps() {
+		s.Hinted = append(s.Hinted, g.Node.String())
 	}
 	s.Hinted = slices.Compact(s.Hinted)
 	return s

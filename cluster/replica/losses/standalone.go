@@ -6,14 +6,14 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/barograph-db/barograph/storage"
 	"github.com/barograph-db/barograph/storage/coverage"
+	"github.com/barograph-db/barograph/storage/integrity"
 )
 
 // VerdictTime returns when the storage's record of a loss was last written, or zero if there is none. That is not the time of the
 // loss, since the data directory may have been copied.
 func VerdictTime(fs vfs.FS, dir string) time.Time {
-	info, err := fs.Stat(fs.PathJoin(dir, storage.LossFile))
+	info, err := fs.Stat(fs.PathJoin(dir, integrity.LossFile))
 	if err != nil {
 		return time.Time{}
 	}
@@ -35,8 +35,8 @@ func (l *Latest) ObserveStandalone(previous, now time.Time) {
 
 // Standalone returns what the reads of a standalone node lack after a verdict of its storage: samples of any time before the start
 // that has noticed the loss. Acknowledging the loss deletes the storage's record.
-func (l *Latest) Standalone(loss storage.Loss) []coverage.Missing {
-	if loss <= storage.SnapshotRestored { // These verdicts have no record.
+func (l *Latest) Standalone(loss integrity.Loss) []coverage.Missing {
+	if loss <= integrity.SnapshotRestored { // These verdicts have no record.
 		return nil
 	}
 	if VerdictTime(l.fs, l.dir).IsZero() {
@@ -51,7 +51,7 @@ func (l *Latest) Standalone(loss storage.Loss) []coverage.Missing {
 }
 
 // OfParts returns what the reads of a standalone node lack because parts can't be opened.
-func OfParts(lost []storage.LostPart) (missing []coverage.Missing) {
+func OfParts(lost []integrity.LostPart) (missing []coverage.Missing) {
 	for _, p := range lost {
 		missing = append(missing, coverage.Missing{Cause: coverage.Lost, Span: p.Span, Reason: "a part of the storage has a corrupt header"})
 	}
