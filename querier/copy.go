@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/querier/fanout"
 	"github.com/barograph-db/barograph/querier/leaf"
 	"github.com/barograph-db/barograph/querier/merge"
@@ -15,8 +16,8 @@ import (
 )
 
 // CopyFrom is Copy from one node, even if that node lacks samples.
-func (r ShardReader) CopyFrom(ctx context.Context, n plan.Node, shards *series.ShardSet, mint, maxt int64) (chunk.SeriesSet, error) {
-	return r.read(ctx, n, series.Selector{Mint: mint, Maxt: maxt, Shards: shards}, 1)
+func (r ShardReader) CopyFrom(ctx context.Context, node placement.NodeID, shards *series.ShardSet, mint, maxt int64) (chunk.SeriesSet, error) {
+	return r.read(ctx, plan.Node{ID: node}, series.Selector{Mint: mint, Maxt: maxt, Shards: shards}, 1)
 }
 
 // Copy returns every series of some shards, from nodes with complete replicas. It is not a query. Nobody waits for it,

@@ -10,7 +10,6 @@ import (
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/querier/leaf"
-	"github.com/barograph-db/barograph/querier/plan"
 	"github.com/barograph-db/barograph/querier/queriertest"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
@@ -114,7 +113,7 @@ func TestCopy(t *testing.T) {
 	held := &series.ShardSet{Bits: 4}
 	held.Add(0)
 	held.Add(1)
-	one, err := c.Engines[0].Shards().CopyFrom(t.Context(), plan.Node{ID: placement.NodeID{15: 2}}, held, 1000, math.MaxInt64)
+	one, err := c.Engines[0].Shards().CopyFrom(t.Context(), placement.NodeID{15: 2}, held, 1000, math.MaxInt64)
 	require.NoError(t, err)
 	for one.Next() {
 		it := chunk.NewIterator(one.At().Chunks)

@@ -9,13 +9,13 @@ import (
 )
 
 // Cleanups lets a Deleter free the space of deleted samples in the background.
-type Cleanups struct {
+type Cleanups interface {
 	// Run frees the space of all deletions that this node has carried out.
-	Run func(context.Context) error
-	// Publish publishes the number up to which this node has finished all cleanups, which may be 0. Published returns those of
-	// all nodes.
-	Publish   func(number uint64) error
-	Published func() map[placement.NodeID]uint64
+	Run(context.Context) error
+	// Publish publishes the number up to which this node has finished all cleanups, which may be 0.
+	Publish(number uint64) error
+	// Published returns the numbers of all nodes.
+	Published() map[placement.NodeID]uint64
 }
 
 // isCleanup reports whether the deletion only frees the space of earlier ones.
@@ -41,7 +41,7 @@ func (c *cleaner) advance(ctx context.Context, pending []Deletion, forgotten uin
 	}
 
 	// After a restart, the list may be behind this node for a moment.
-	done := min(c.opts.Done(), forgotten+uint64(len(pending)))
+	done := min(c.opts.Replica.Done(), forgotten+uint64(len(pending)))
 	for _, d := range pending {
 		if d.isCleanup() && d.Number <= done {
 			c.requested = d.Number

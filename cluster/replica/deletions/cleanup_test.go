@@ -13,23 +13,31 @@ import (
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
 
+type fakeCleanups struct {
+	member
+	run     func(context.Context) error
+	cleaned map[placement.NodeID]uint64 // shared by all nodes
+}
+
+func (c fakeCleanups) Run(ctx context.Context) error { return c.run(ctx) }
+
+func (c fakeCleanups) Publish(number uint64) error {
+	c.change(func() { c.cleaned[c.self] = number })
+	return nil
+}
+
+func (c fakeCleanups) Published() map[placement.NodeID]uint64 {
+	return look(c.nodes, func() map[placement.NodeID]uint64 { return maps.Clone(c.cleaned) })
+}
+
 // slowCleanups gives the first two nodes cleanups in the background. Those of the second end when it gets a result from the returned
 // channel. The third node is one of 0.5.0.
 func (n *nodes) slowCleanups() chan<- error {
 	results, cleaned := make(chan error), map[placement.NodeID]uint64{}
-	of := func(self placement.NodeID, run func(context.Context) error) *Cleanups {
-		return &Cleanups{
-			Run: run,
-			Publish: func(number uint64) error {
-				n.change(func() { cleaned[self] = number })
-				return nil
-			},
-			Published: func() map[placement.NodeID]uint64 {
-				return look(n, func() map[placement.NodeID]uint64 { return maps.Clone(cleaned) })
-			},
-		}
+	of := func(self placement.NodeID, run func(context.Context) error) Cleanups {
+		return fakeCleanups{member: member{nodes: n, self: self}, run: run, cleaned: cleaned}
 	}
-	n.cleanups = map[int]*Cleanups{
+	n.cleanups = map[int]Cleanups{
 		1: of(node(1), func(context.Context) error { return nil }),
 		2: of(node(2), func(ctx context.Context) error {
 			select {

@@ -60,7 +60,7 @@ func (d *Deleter) Delete(ctx context.Context, deletion Deletion) error {
 		progress = d.finished
 	}
 	for {
-		changed := d.opts.Changed()
+		changed := d.opts.Cluster.Changed()
 		done := progress()
 		behind := d.behind(number, func(id placement.NodeID) uint64 {
 			if d.opts.Excused != nil && d.opts.Excused(id) {
@@ -85,7 +85,7 @@ func (d *Deleter) Submit(ctx context.Context, deletion Deletion) (uint64, error)
 	if err != nil {
 		return 0, err
 	}
-	answer, err := d.opts.Propose(ctx, Name, command)
+	answer, err := d.opts.Cluster.Propose(ctx, Name, command)
 	if err != nil {
 		return 0, fmt.Errorf("commit the deletion: %w", err)
 	}
@@ -94,8 +94,8 @@ func (d *Deleter) Submit(ctx context.Context, deletion Deletion) (uint64, error)
 
 // behind returns the names of the living nodes that have not carried out a deletion.
 func (d *Deleter) behind(number uint64, done func(placement.NodeID) uint64) (names []string) {
-	for _, n := range d.opts.Placement().Nodes {
-		if done(n.ID) < number && d.opts.Alive(n.ID) {
+	for _, n := range d.opts.Cluster.Placement().Nodes {
+		if done(n.ID) < number && d.opts.Cluster.Alive(n.ID) {
 			names = append(names, n.Name)
 		}
 	}
@@ -104,7 +104,7 @@ func (d *Deleter) behind(number uint64, done func(placement.NodeID) uint64) (nam
 
 // done returns a function that returns the number of the last deletion that a node has carried out.
 func (d *Deleter) done() func(placement.NodeID) uint64 {
-	published, own := d.opts.Published(), d.opts.Done()
+	published, own := d.opts.Cluster.Deleted(), d.opts.Replica.Done()
 	return func(id placement.NodeID) uint64 {
 		if id == d.opts.Self {
 			return own
@@ -114,13 +114,13 @@ func (d *Deleter) done() func(placement.NodeID) uint64 {
 }
 
 // UpToDate reports whether a node has carried out the same deletions as this one.
-func (d *Deleter) UpToDate(id placement.NodeID) bool { return d.done()(id) == d.opts.Done() }
+func (d *Deleter) UpToDate(id placement.NodeID) bool { return d.done()(id) == d.opts.Replica.Done() }
 
 // Gaps returns what must not be read of nodes that are behind.
 func (d *Deleter) Gaps(p *placement.Placement) []placement.Gap {
 	pending, forgotten, _ := d.opts.State.Pending()
 	known := forgotten + uint64(len(pending))
-	for _, number := range d.opts.Published() {
+	for _, number := range d.opts.Cluster.Deleted() {
 		if number > known { // This node has yet to learn of a deletion.
 			pending = append(slices.Clip(pending), Everything(known+1))
 			break
@@ -129,13 +129,13 @@ func (d *Deleter) Gaps(p *placement.Placement) []placement.Gap {
 
 	// The times of deletions that have left the list are not known. A node that was rolled back has their samples again.
 	done := d.done()
-	if slices.ContainsFunc(p.Nodes, func(n placement.Node) bool { return done(n.ID) < forgotten && d.opts.Alive(n.ID) }) {
+	if slices.ContainsFunc(p.Nodes, func(n placement.Node) bool { return done(n.ID) < forgotten && d.opts.Cluster.Alive(n.ID) }) {
 		pending = append(slices.Clip(pending), Everything(forgotten))
 	}
 	if len(pending) == 0 {
 		return nil
 	}
-	return Behind(p, pending, done, d.opts.Alive)
+	return Behind(p, pending, done, d.opts.Cluster.Alive)
 }
 
 var errBehind = errors.New("a node has not carried out a deletion yet")
@@ -144,9 +144,9 @@ var errBehind = errors.New("a node has not carried out a deletion yet")
 // carried it out.
 func (d *Deleter) Last() uint64 {
 	pending, forgotten, _ := d.opts.State.Pending()
-	last := max(forgotten+uint64(len(pending)), d.opts.Done())
-	for id, number := range d.opts.Published() {
-		if number > last && id != d.opts.Self && d.opts.Alive(id) {
+	last := max(forgotten+uint64(len(pending)), d.opts.Replica.Done())
+	for id, number := range d.opts.Cluster.Deleted() {
+		if number > last && id != d.opts.Self && d.opts.Cluster.Alive(id) {
 			last = number
 		}
 	}
@@ -163,8 +163,8 @@ func (d *Deleter) IsBehind(id placement.NodeID) bool { return d.done()(id) < d.L
 // of the last one, and carries out no further deletion until store returns. ctx limits only the wait.
 func (d *Deleter) After(ctx context.Context, number uint64, store func(last uint64) error) error {
 	for {
-		changed := d.opts.Changed()
-		if number = max(number, d.Last()); d.opts.Done() >= number {
+		changed := d.opts.Cluster.Changed()
+		if number = max(number, d.Last()); d.opts.Replica.Done() >= number {
 			break
 		}
 		select {
@@ -175,7 +175,7 @@ func (d *Deleter) After(ctx context.Context, number uint64, store func(last uint
 	}
 	d.fetching.RLock()
 	defer d.fetching.RUnlock()
-	return store(d.opts.Done())
+	return store(d.opts.Replica.Done())
 }
 
 // Fetch calls fetch, which copies samples from another node, or from any if the ID is zero. It returns an error instead if such a
@@ -184,7 +184,7 @@ func (d *Deleter) After(ctx context.Context, number uint64, store func(last uint
 func (d *Deleter) Fetch(from placement.NodeID, fetch func() error) error {
 	d.fetching.RLock()
 	defer d.fetching.RUnlock()
-	own := d.opts.Done()
+	own := d.opts.Replica.Done()
 	if own < d.Last() {
 		return errBehind
 	}
@@ -206,7 +206,7 @@ func (d *Deleter) Announce() error {
 			return err
 		}
 	}
-	return d.opts.Publish(d.opts.Done())
+	return d.opts.Cluster.PublishDeleted(d.opts.Replica.Done())
 }
 
 // Run carries out deletions until ctx ends.
@@ -244,7 +244,7 @@ func (d *Deleter) Run(ctx context.Context) error {
 }
 
 func (d *Deleter) carryOut(ctx context.Context, pending []Deletion, forgotten uint64) error {
-	if d.opts.Done() < forgotten {
+	if d.opts.Replica.Done() < forgotten {
 		if err := d.advanceTo(ctx, forgotten, d.starting); err != nil {
 			return err
 		}
@@ -252,7 +252,7 @@ func (d *Deleter) carryOut(ctx context.Context, pending []Deletion, forgotten ui
 	d.starting = false
 
 	for _, next := range pending {
-		if next.Number <= d.opts.Done() {
+		if next.Number <= d.opts.Replica.Done() {
 			continue
 		}
 		if err := d.carryOutOne(ctx, next); err != nil {
@@ -262,8 +262,8 @@ func (d *Deleter) carryOut(ctx context.Context, pending []Deletion, forgotten ui
 
 	// Once the number is published, the deletions may leave the list. But a history that can't be saved must not hold them up.
 	unsaved := d.remember(pending)
-	if done := d.opts.Done(); done != d.published {
-		if err := d.opts.Publish(done); err != nil {
+	if done := d.opts.Replica.Done(); done != d.published {
+		if err := d.opts.Cluster.PublishDeleted(done); err != nil {
 			return err
 		}
 		d.published = done
@@ -276,13 +276,13 @@ func (d *Deleter) carryOutOne(ctx context.Context, deletion Deletion) error {
 		d.fetching.Lock()
 		defer d.fetching.Unlock()
 	}
-	return d.opts.Delete(ctx, deletion)
+	return d.opts.Replica.Delete(ctx, deletion)
 }
 
 // forget removes the deletions from the list that all nodes have carried out, if this node is the leader.
 func (d *Deleter) forget(ctx context.Context, pending []Deletion, forgotten uint64) {
-	p := d.opts.Placement()
-	leader, known := d.opts.Leader()
+	p := d.opts.Cluster.Placement()
+	leader, known := d.opts.Cluster.Leader()
 	if p == nil || !known || leader != d.opts.Self {
 		return
 	}
@@ -292,7 +292,7 @@ func (d *Deleter) forget(ctx context.Context, pending []Deletion, forgotten uint
 	}
 	command, err := Forget(settled)
 	if err == nil {
-		_, err = d.opts.Propose(ctx, Name, command)
+		_, err = d.opts.Cluster.Propose(ctx, Name, command)
 	}
 	if err != nil && ctx.Err() == nil {
 		d.opts.Logger.Warn("Could not clean up completed deletions; retrying", "err", err)
@@ -302,7 +302,7 @@ func (d *Deleter) forget(ctx context.Context, pending []Deletion, forgotten uint
 // CatchUp drops samples that may have been deleted while this node was down, if the list no longer has all deletions since. It
 // must be called at the start, before anything is copied to this node.
 func (d *Deleter) CatchUp(ctx context.Context) {
-	if _, forgotten, _ := d.opts.State.Pending(); d.opts.Done() < forgotten {
+	if _, forgotten, _ := d.opts.State.Pending(); d.opts.Replica.Done() < forgotten {
 		if err := d.advanceTo(ctx, forgotten, true); err != nil && !errors.Is(err, context.Canceled) {
 			d.starting = true
 			d.opts.Logger.Error("Could not drop data that may have been deleted while this node was down; retrying", "err", err)
@@ -312,7 +312,7 @@ func (d *Deleter) CatchUp(ctx context.Context) {
 
 // advanceTo brings this node up to the last deletion that has left the list.
 func (d *Deleter) advanceTo(ctx context.Context, forgotten uint64, starting bool) (err error) {
-	p := d.opts.Placement()
+	p := d.opts.Cluster.Placement()
 	if p == nil {
 		return nil // Deletions come after the first placement.
 	}
@@ -326,8 +326,8 @@ func (d *Deleter) advanceTo(ctx context.Context, forgotten uint64, starting bool
 		}
 	}
 
-	return d.opts.Drop(ctx, forgotten, func(onDisk *series.ShardSet) *series.ShardSet {
-		drop := superseded(d.opts.Placement(), d.opts.Self, onDisk, starting)
+	return d.opts.Replica.Drop(ctx, forgotten, func(onDisk *series.ShardSet) *series.ShardSet {
+		drop := superseded(d.opts.Cluster.Placement(), d.opts.Self, onDisk, starting)
 		if kept := onDisk.Len() - drop.Len(); kept > 0 && !replayed {
 			d.opts.Logger.Warn("This node missed deletions that the cluster no longer has on record; deleted samples may reappear", "shards", kept)
 		}

@@ -23,7 +23,7 @@ type nodes struct {
 	t         *testing.T
 	state     *State
 	placement *placement.Placement
-	cleanups  map[int]*Cleanups
+	cleanups  map[int]Cleanups
 
 	mu        sync.Mutex
 	changed   chan struct{}
@@ -70,47 +70,68 @@ func look[T any](n *nodes, f func() T) T {
 
 // deleter runs the Deleter of a node until the test ends or stop is called.
 func (n *nodes) deleter(i int) (d *Deleter, stop func()) {
-	self := node(i)
-	d, err := New(Options{
-		Self: self, State: n.state, Cleanups: n.cleanups[i],
-		Propose: func(_ context.Context, state string, command []byte) ([]byte, error) {
-			require.Equal(n.t, Name, state)
-			return n.state.Apply(command), nil
-		},
-		Placement: func() *placement.Placement { return n.placement },
-		Changed:   func() <-chan struct{} { return look(n, func() <-chan struct{} { return n.changed }) },
-		Alive:     func(id placement.NodeID) bool { return look(n, func() bool { return !n.dead[id] }) },
-		Leader:    func() (placement.NodeID, bool) { return node(1), true },
-		Published: func() map[placement.NodeID]uint64 {
-			return look(n, func() map[placement.NodeID]uint64 { return maps.Clone(n.published) })
-		},
-		Publish: func(number uint64) error { n.change(func() { n.published[self] = number }); return nil },
-		Done:    func() uint64 { return look(n, func() uint64 { return n.done[self] }) },
-		Delete: func(_ context.Context, d Deletion) error {
-			n.mu.Lock()
-			defer n.mu.Unlock()
-			if n.fail != nil {
-				return n.fail
-			}
-			n.done[self] = d.Number
-			n.deleted[self] = append(n.deleted[self], string(d.What))
-			return nil
-		},
-		Drop: func(_ context.Context, number uint64, choose func(*series.ShardSet) *series.ShardSet) error {
-			all := &series.ShardSet{Bits: n.placement.Bits}
-			for s := range n.placement.Shards {
-				all.Add(series.Shard(s))
-			}
-			n.change(func() { n.done[self], n.dropped[self] = number, choose(all).Len() })
-			return nil
-		},
-		GapsChanged: func() {},
-	})
+	m := member{nodes: n, self: node(i)}
+	d, err := New(Options{Self: m.self, State: n.state, Cluster: m, Replica: m, Cleanups: n.cleanups[i], GapsChanged: func() {}})
 	require.NoError(n.t, err)
 	ctx, cancel := context.WithCancel(n.t.Context())
 	var running sync.WaitGroup
 	running.Go(func() { _ = d.Run(ctx) })
 	return d, func() { cancel(); running.Wait() }
+}
+
+// member is the Cluster and the Replica of one node.
+type member struct {
+	*nodes
+	self placement.NodeID
+}
+
+func (m member) Placement() *placement.Placement { return m.placement }
+func (member) Leader() (placement.NodeID, bool)  { return node(1), true }
+
+func (m member) Changed() <-chan struct{} {
+	return look(m.nodes, func() <-chan struct{} { return m.changed })
+}
+
+func (m member) Alive(id placement.NodeID) bool {
+	return look(m.nodes, func() bool { return !m.dead[id] })
+}
+
+func (m member) Propose(_ context.Context, state string, command []byte) ([]byte, error) {
+	require.Equal(m.t, Name, state)
+	return m.state.Apply(command), nil
+}
+
+func (m member) Deleted() map[placement.NodeID]uint64 {
+	return look(m.nodes, func() map[placement.NodeID]uint64 { return maps.Clone(m.published) })
+}
+
+func (m member) PublishDeleted(number uint64) error {
+	m.change(func() { m.published[m.self] = number })
+	return nil
+}
+
+func (m member) Done() uint64 {
+	return look(m.nodes, func() uint64 { return m.done[m.self] })
+}
+
+func (m member) Delete(_ context.Context, d Deletion) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.fail != nil {
+		return m.fail
+	}
+	m.done[m.self] = d.Number
+	m.deleted[m.self] = append(m.deleted[m.self], string(d.What))
+	return nil
+}
+
+func (m member) Drop(_ context.Context, number uint64, choose func(*series.ShardSet) *series.ShardSet) error {
+	all := &series.ShardSet{Bits: m.placement.Bits}
+	for s := range m.placement.Shards {
+		all.Add(series.Shard(s))
+	}
+	m.change(func() { m.done[m.self], m.dropped[m.self] = number, choose(all).Len() })
+	return nil
 }
 
 func some(what string) Deletion {
@@ -285,5 +306,5 @@ func TestSuperseded(t *testing.T) {
 
 func TestOptions(t *testing.T) {
 	_, err := New(Options{Self: node(1), State: NewState()})
-	require.ErrorContains(t, err, "a function of the cluster is missing")
+	require.ErrorContains(t, err, "the cluster is missing")
 }

@@ -10,35 +10,20 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// Options of a Deleter. Only Cleanups, Replay and Logger are optional.
+// Options of a Deleter. Self, State, the interfaces and GapsChanged are required.
 type Options struct {
 	Self placement.NodeID
-	// State is the list; Propose has all nodes apply a command to the state with that name.
+	// State is the list of deletions.
 	State   *State
-	Propose func(ctx context.Context, state string, command []byte) (result []byte, err error)
+	Cluster Cluster
+	Replica Replica
 
-	// Placement returns the placement in force. Changed returns a channel that is closed when the placement, or what is known of
-	// the nodes, has changed since the call.
-	Placement func() *placement.Placement
-	Changed   func() <-chan struct{}
-	Alive     func(placement.NodeID) bool
-	// Excused reports whether a request need not wait for a live node, which then catches up like a dead one. Optional.
-	Excused func(placement.NodeID) bool
-	Leader  func() (id placement.NodeID, known bool)
-	// Published returns the number of the last deletion that each node has published; Publish publishes this node's.
-	Published func() map[placement.NodeID]uint64
-	Publish   func(number uint64) error
-
-	// Done returns the number of the last deletion that this node has carried out. Delete carries out the next one, and saves its
-	// number.
-	Done   func() uint64
-	Delete func(context.Context, Deletion) error
-	// Cleanups frees space in the background, so that Delete only saves the number of a cleanup. If it is nil, Delete does both.
-	Cleanups *Cleanups
+	// Cleanups frees space in the background, so that Replica.Delete only saves the number of a cleanup. If it is nil, that does both.
+	Cleanups Cleanups
 	// Replay recovers the deletions that this node has missed, or lost in a rollback. If it is nil, they are skipped.
 	Replay *Replay
-	// Drop drops what is on disk of some shards, and saves the number. Of all shards that are on disk, choose returns these.
-	Drop func(ctx context.Context, number uint64, choose func(onDisk *series.ShardSet) *series.ShardSet) error
+	// Excused reports whether a request need not wait for a live node, which then catches up like a dead one. Optional.
+	Excused func(placement.NodeID) bool
 	// GapsChanged is called when Gaps may return others than before.
 	GapsChanged func()
 
@@ -46,6 +31,29 @@ type Options struct {
 
 	// Clock has the cluster's time; nil is the machine's clock.
 	Clock *wallclock.Clock
+}
+
+// Cluster replicates the list and the progress of each node. peers.Peers describes the first five methods.
+type Cluster interface {
+	Placement() *placement.Placement
+	Changed() <-chan struct{}
+	Alive(placement.NodeID) bool
+	Leader() (id placement.NodeID, known bool)
+	Propose(ctx context.Context, state string, command []byte) (result []byte, err error)
+
+	// Deleted returns the number of the last deletion that each node has published, and PublishDeleted publishes this node's.
+	Deleted() map[placement.NodeID]uint64
+	PublishDeleted(number uint64) error
+}
+
+// Replica carries out deletions on this node.
+type Replica interface {
+	// Done returns the number of the last deletion that it has carried out.
+	Done() uint64
+	// Delete carries out the next one, and saves its number.
+	Delete(context.Context, Deletion) error
+	// Drop drops those of the shards on disk that choose returns, and saves the number.
+	Drop(ctx context.Context, number uint64, choose func(onDisk *series.ShardSet) *series.ShardSet) error
 }
 
 // EnsureDefaults replaces zero values.
@@ -62,10 +70,10 @@ func (o *Options) Validate() error {
 		return errors.New("the node ID is missing")
 	case o.State == nil:
 		return errors.New("the list of deletions is missing")
-	case o.Propose == nil || o.Placement == nil || o.Changed == nil || o.Alive == nil || o.Leader == nil || o.Published == nil || o.Publish == nil:
-		return errors.New("a function of the cluster is missing")
-	case o.Done == nil || o.Delete == nil || o.Drop == nil || o.GapsChanged == nil:
-		return errors.New("a function of the node is missing")
+	case o.Cluster == nil:
+		return errors.New("the cluster is missing")
+	case o.Replica == nil || o.GapsChanged == nil:
+		return errors.New("the replica is missing")
 	}
 	return nil
 }

@@ -43,7 +43,7 @@ var errNobodyToAsk = errors.New("this node has missed deletions, and no other no
 // serveHistory opens this node's history, and offers it to the others.
 func (d *Deleter) serveHistory() {
 	r := d.opts.Replay
-	h, err := openHistory(r.FS, r.Dir, d.opts.Done())
+	h, err := openHistory(r.FS, r.Dir, d.opts.Replica.Done())
 	if err != nil {
 		d.opts.Logger.Warn("Could not read the history of deletions; beginning a new one", "err", err)
 	}
@@ -65,7 +65,7 @@ func (d *Deleter) remember(list []Deletion) error {
 		return nil
 	}
 	for _, deletion := range list {
-		if deletion.Number <= d.opts.Done() {
+		if deletion.Number <= d.opts.Replica.Done() {
 			d.history.add(deletion)
 		}
 	}
@@ -81,7 +81,7 @@ func (d *Deleter) replay(ctx context.Context, forgotten uint64) (complete bool, 
 	if err := d.history.save(); err != nil {
 		return false, err
 	}
-	done := d.opts.Done()
+	done := d.opts.Replica.Done()
 	if d.opts.Replay.Empty && done == 0 {
 		return true, nil
 	}
@@ -102,7 +102,7 @@ func (d *Deleter) replay(ctx context.Context, forgotten uint64) (complete bool, 
 // fetchHistory returns the deletions after done up to forgotten, in order. It leaves one out only if no living node has it.
 func (d *Deleter) fetchHistory(ctx context.Context, done, forgotten uint64) ([]Deletion, error) {
 	others := peers.Others(d.opts.Replay.Peers)
-	if len(others) == 0 && len(d.opts.Placement().Nodes) > 1 {
+	if len(others) == 0 && len(d.opts.Cluster.Placement().Nodes) > 1 {
 		return nil, errNobodyToAsk
 	}
 

@@ -33,8 +33,8 @@ func New(opts Options) (*Mover, error) {
 // Run copies one batch after the other until ctx is done.
 func (m *Mover) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
-		changed := m.opts.Changed()
-		if all := filling(m.opts.Placement(), m.opts.Self); len(all) > 0 {
+		changed := m.opts.Cluster.Changed()
+		if all := filling(m.opts.Cluster.Placement(), m.opts.Self); len(all) > 0 {
 			f := &fill{Mover: m}
 			f.begin(all)
 			f.run(ctx)
@@ -54,7 +54,7 @@ func (m *Mover) report(p Progress) {
 	m.metrics.left.Set(float64(p.DaysLeft))
 	if p != m.progress {
 		m.progress = p
-		m.opts.Report(p)
+		m.opts.Replica.Report(p)
 	}
 }
 
@@ -84,14 +84,14 @@ func (f *fill) begin(all []replica) {
 
 // fresh returns the state of a batch of which nothing is copied.
 func (f *fill) fresh(all []replica) *state {
-	_, lost := split(f.opts.Gaps())
+	_, lost := split(f.opts.Replica.Gaps())
 	return &state{Version: stateVersion, Replicas: all, Before: everything, Lost: lost}
 }
 
 // run copies until all replicas of the batch are complete, or none of them receives a copy any more.
 func (f *fill) run(ctx context.Context) {
 	for ctx.Err() == nil {
-		changed := f.opts.Changed()
+		changed := f.opts.Cluster.Changed()
 		now := f.look()
 		f.tell(now.batch)
 		var err error
@@ -121,9 +121,9 @@ func (f *fill) run(ctx context.Context) {
 
 // look returns the input for the next decision.
 func (f *fill) look() sight {
-	s := sight{batch: still(f.state.Replicas, filling(f.opts.Placement(), f.opts.Self))}
-	s.shut = f.began() || f.opts.Fenced(epoch(s.batch), shardsOf(s.batch))
-	s.open, s.lost = split(f.opts.Gaps())
+	s := sight{batch: still(f.state.Replicas, filling(f.opts.Cluster.Placement(), f.opts.Self))}
+	s.shut = f.began() || f.opts.Cluster.Fenced(epoch(s.batch), shardsOf(s.batch))
+	s.open, s.lost = split(f.opts.Replica.Gaps())
 	return s
 }
 
@@ -151,7 +151,7 @@ func (f *fill) settle(ctx context.Context, changed <-chan struct{}) bool {
 }
 
 func (f *fill) shardSet(batch []replica) *series.ShardSet {
-	shards := &series.ShardSet{Bits: f.opts.Placement().Bits}
+	shards := &series.ShardSet{Bits: f.opts.Cluster.Placement().Bits}
 	for _, r := range batch {
 		shards.Add(r.Shard)
 	}
@@ -166,7 +166,7 @@ func (f *fill) copy(ctx context.Context, batch []replica) error {
 		return nil
 	}
 
-	extents, err := f.opts.Extents(ctx, shards, remaining)
+	extents, err := f.opts.Replica.Extents(ctx, shards, remaining)
 	if err != nil {
 		return err
 	}
@@ -178,7 +178,7 @@ func (f *fill) fetch(ctx context.Context, shards *series.ShardSet, r request) er
 	// No series may be left if the moves of the last shards were cancelled.
 	if selected := shards.Between(r.from, r.end); selected.Len() > 0 {
 		reported := time.Now()
-		err := f.opts.Copy(ctx, TimeRange{Shards: selected, Mint: r.Mint, Maxt: r.Maxt}, func(bytes, samples int) error {
+		err := f.opts.Replica.Copy(ctx, TimeRange{Shards: selected, Mint: r.Mint, Maxt: r.Maxt}, func(bytes, samples int) error {
 			f.bytes, f.samples = f.bytes+int64(bytes), f.samples+int64(samples)
 			f.metrics.bytes.Add(float64(bytes))
 			f.metrics.samples.Add(float64(samples))
@@ -203,10 +203,10 @@ func (f *fill) fetch(ctx context.Context, shards *series.ShardSet, r request) er
 
 // end tells the cluster that the replicas are complete. Moves that start again meanwhile are part of the next batch.
 func (f *fill) end(ctx context.Context, batch []replica) error {
-	if err := f.opts.Filled(ctx, epoch(batch), shardsOf(batch)); err != nil {
+	if err := f.opts.Cluster.Filled(ctx, epoch(batch), shardsOf(batch)); err != nil {
 		return err
 	}
-	if n := complete(f.opts.Placement(), f.opts.Self, batch); n > 0 {
+	if n := complete(f.opts.Cluster.Placement(), f.opts.Self, batch); n > 0 {
 		f.metrics.shards.Add(float64(n))
 		f.opts.Logger.Info("Moved shards to this node", "shards", n, "bytes", f.bytes, "samples", f.samples)
 	}

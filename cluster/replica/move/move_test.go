@@ -30,7 +30,7 @@ type world struct {
 	t    *testing.T
 	disk vfs.FS
 	rate int64
-	// extents is the option of that name.
+	// extents implements Extents.
 	extents func(context.Context, *series.ShardSet, series.Span) ([]series.Extent, error)
 
 	mu        sync.Mutex
@@ -74,7 +74,7 @@ func (w *world) change(f func()) {
 	w.changed = make(chan struct{})
 }
 
-func (w *world) copy(_ context.Context, s TimeRange, take Take) error {
+func (w *world) Copy(_ context.Context, s TimeRange, take Take) error {
 	w.mu.Lock()
 	fail, bytes := w.fail, w.bytes
 	w.mu.Unlock()
@@ -104,7 +104,7 @@ func (w *world) moveAgain() {
 	w.placement, w.known = &p, p.Epoch
 }
 
-func (w *world) fill(_ context.Context, since uint64, shards []series.Shard) (err error) {
+func (w *world) Filled(_ context.Context, since uint64, shards []series.Shard) (err error) {
 	w.change(func() {
 		if w.overtaken {
 			w.overtaken = false
@@ -128,17 +128,7 @@ func (w *world) start() (stop func(), reg *prometheus.Registry) {
 	reg = prometheus.NewRegistry()
 	m, err := New(Options{
 		Self: id(2), Retention: func() time.Duration { return 10 * 24 * time.Hour }, Throttle: throttle.New(w.rate), Dir: "data", FS: w.disk, Registerer: reg,
-		Placement: func() *placement.Placement { w.mu.Lock(); defer w.mu.Unlock(); return w.placement },
-		Changed:   func() <-chan struct{} { w.mu.Lock(); defer w.mu.Unlock(); return w.changed },
-		Fenced: func(epoch uint64, shards []series.Shard) bool {
-			w.mu.Lock()
-			defer w.mu.Unlock()
-			require.NotEmpty(w.t, shards)
-			return w.known >= epoch
-		},
-		Gaps: func() []Gap { w.mu.Lock(); defer w.mu.Unlock(); return w.gaps },
-		Copy: w.copy, Filled: w.fill, Extents: w.extents,
-		Report: func(p Progress) { w.mu.Lock(); defer w.mu.Unlock(); w.reports = append(w.reports, p) },
+		Cluster: w, Replica: w,
 	})
 	require.NoError(w.t, err)
 	ctx, cancel := context.WithCancel(w.t.Context())
@@ -148,6 +138,41 @@ func (w *world) start() (stop func(), reg *prometheus.Registry) {
 		cancel()
 		require.NoError(w.t, <-done)
 	}, reg
+}
+
+func (w *world) Placement() *placement.Placement {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.placement
+}
+
+func (w *world) Changed() <-chan struct{} {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.changed
+}
+
+func (w *world) Fenced(epoch uint64, shards []series.Shard) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	require.NotEmpty(w.t, shards)
+	return w.known >= epoch
+}
+
+func (w *world) Gaps() []Gap {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.gaps
+}
+
+func (w *world) Extents(ctx context.Context, shards *series.ShardSet, within series.Span) ([]series.Extent, error) {
+	return w.extents(ctx, shards, within)
+}
+
+func (w *world) Report(p Progress) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.reports = append(w.reports, p)
 }
 
 // covered checks that the copies from number from on have all samples of these shards.
@@ -384,5 +409,5 @@ func TestOptions(t *testing.T) {
 	_, err = New(Options{Self: id(1)})
 	require.ErrorContains(t, err, "directory")
 	_, err = New(Options{Self: id(1), Dir: "x"})
-	require.ErrorContains(t, err, "function")
+	require.ErrorContains(t, err, "interface")
 }

@@ -15,31 +15,12 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// Options of a Mover. Self, Dir and the functions up to Report are required.
+// Options of a Mover. Self, Dir and the interfaces are required.
 type Options struct {
-	Self placement.NodeID
-	// Placement returns the present placement, or nil before there is one. Changed returns a channel that is closed
-	// when the placement, or anything known about the nodes, has changed since the call.
-	Placement func() *placement.Placement
-	Changed   func() <-chan struct{}
-	// Fenced reports whether no write to these shards can be acknowledged any more with a placement from before the
-	// epoch: such a write might miss this node. Once it is true it stays true.
-	Fenced func(epoch uint64, shards []series.Shard) bool
-	// Gaps returns the time ranges for which other nodes report that this node lacks samples, which they will deliver
-	// or have discarded. Gaps that only this node suspects do not matter here, as long as it still reports them when
-	// its replicas are complete.
-	Gaps func() []Gap
-	// Copy copies the samples of a time range from other nodes, and returns when they are on disk. It calls take before
-	// each further piece.
-	Copy func(ctx context.Context, s TimeRange, take Take) error
-	// Filled records in the placement that this node's replicas of the shards are complete, except for those whose
-	// move was cancelled or started after the epoch. That may happen while it waits for the cluster.
-	Filled func(ctx context.Context, epoch uint64, shards []series.Shard) error
-	// Report is called when the progress has changed.
-	Report func(Progress)
+	Self    placement.NodeID
+	Cluster Cluster
+	Replica Replica
 
-	// Extents returns the time ranges in which the senders store some shards together, oldest first.
-	Extents func(ctx context.Context, shards *series.ShardSet, within series.Span) ([]series.Extent, error)
 	// Retention returns how old samples may be to be copied. At least one day is copied, also if it is nil.
 	Retention func() time.Duration
 	// Throttle limits the rate of copies; by default this Mover has its own.
@@ -58,6 +39,35 @@ type Options struct {
 
 	// Clock has the cluster's time; nil is the machine's clock.
 	Clock *wallclock.Clock
+}
+
+// Cluster has the placement.
+type Cluster interface {
+	// Placement returns the present placement, or nil before there is one.
+	Placement() *placement.Placement
+	// Changed returns a channel that is closed when the placement, or anything known about the nodes, has changed since the call.
+	Changed() <-chan struct{}
+	// Fenced reports whether no write to these shards can be acknowledged any more with a placement from before the epoch: such a
+	// write might miss this node. Once it is true it stays true.
+	Fenced(epoch uint64, shards []series.Shard) bool
+	// Filled records in the placement that this node's replicas of the shards are complete, except for those whose move was
+	// cancelled or started after the epoch. That may happen while it waits for the cluster.
+	Filled(ctx context.Context, epoch uint64, shards []series.Shard) error
+}
+
+// Replica makes the copies that a Mover decides on.
+type Replica interface {
+	// Gaps returns the time ranges for which other nodes report that this node lacks samples, which they will deliver or have
+	// discarded. Gaps that only this node suspects do not matter here, as long as it still reports them when its replicas are
+	// complete.
+	Gaps() []Gap
+	// Extents returns the time ranges in which the senders store some shards together, oldest first.
+	Extents(ctx context.Context, shards *series.ShardSet, within series.Span) ([]series.Extent, error)
+	// Copy copies the samples of a time range from other nodes, and returns when they are on disk. It calls take before each further
+	// piece.
+	Copy(ctx context.Context, r TimeRange, take Take) error
+	// Report is called when the progress has changed.
+	Report(Progress)
 }
 
 // Take counts what is to be copied, and waits until the rate limit allows it.
@@ -108,8 +118,8 @@ func (o *Options) Validate() error {
 		return errors.New("the node ID is missing")
 	case o.Dir == "":
 		return errors.New("the data directory is missing")
-	case o.Placement == nil || o.Changed == nil || o.Fenced == nil || o.Gaps == nil || o.Copy == nil || o.Filled == nil || o.Report == nil:
-		return errors.New("a function is missing")
+	case o.Cluster == nil || o.Replica == nil:
+		return errors.New("an interface is missing")
 	case o.Settle < 0:
 		return errors.New("the time to settle must not be negative")
 	}

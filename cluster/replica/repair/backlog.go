@@ -24,7 +24,7 @@ type hand struct {
 // Backlog returns how much there is to repair.
 func (r *Repairer) Backlog() Backlog {
 	now := r.opts.Clock.Now()
-	kept := r.opts.KeptFrom(now)
+	kept := r.opts.Store.KeptFrom(now)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	l := Backlog{Gaps: len(r.mu.state.Gaps) + r.mu.tellers, Days: r.mu.hand.left}

@@ -110,7 +110,7 @@ func byChecker(p *placement.Placement, shards []series.Shard, alive func(placeme
 func (r *Repairer) unconfirmed(ctx context.Context, p *placement.Placement, q DigestRequest, maxAge time.Duration) (left []series.Shard, oldest time.Time) {
 	oldest = time.Now()
 	equal := map[series.Shard]bool{}
-	for checker, shards := range byChecker(p, list(q.Shards), r.opts.Alive) {
+	for checker, shards := range byChecker(p, list(q.Shards), r.opts.Cluster.Alive) {
 		// This node may have lost samples while it was down, so a check from before its start says nothing.
 		asked := time.Now()
 		request := checkRequest{DigestRequest: q, epoch: p.Epoch, maxAge: min(maxAge, asked.Sub(r.started))}
@@ -141,7 +141,7 @@ func (r *Repairer) askChecker(ctx context.Context, checker placement.NodeID, q c
 	if checker == r.opts.Self {
 		return r.verdictsOn(ctx, q)
 	}
-	b, err := r.opts.Call(ctx, checker, checkMethod, q.encode())
+	b, err := r.opts.Cluster.Call(ctx, checker, checkMethod, q.encode())
 	if err != nil {
 		return checkResponse{}, err
 	}
@@ -173,7 +173,7 @@ func (r *Repairer) verdictsOn(ctx context.Context, q checkRequest) (response che
 	case <-ctx.Done():
 		return response, context.Cause(ctx)
 	}
-	p := r.opts.Placement()
+	p := r.opts.Cluster.Placement()
 	if p == nil || p.Epoch != q.epoch || p.Bits != q.Shards.Bits {
 		return response, errOtherPlacement
 	}

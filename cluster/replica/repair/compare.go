@@ -34,7 +34,7 @@ func (c *comparison) run(ctx context.Context) {
 	c.stale = true
 	for _, n := range c.placement.Nodes {
 		shards := shared(c.placement, list(c.request.Shards), n.ID)
-		if n.ID == c.opts.Self || len(shards) == 0 || !c.opts.Alive(n.ID) {
+		if n.ID == c.opts.Self || len(shards) == 0 || !c.opts.Cluster.Alive(n.ID) {
 			continue
 		}
 		if err := c.with(ctx, n, shards); err != nil {
@@ -148,14 +148,14 @@ func (c *comparison) fetchParts(ctx context.Context, from placement.NodeID, q Di
 // fetch fetches the slots whose digests differ.
 func (c *comparison) fetch(ctx context.Context, from placement.NodeID, q DigestRequest, here, there []series.Digest) (fetched int64, err error) {
 	var ranges []TimeRange
-	if c.kind == mergedMonth || q.Maxt < c.opts.Downsampling(c.opts.Clock.Now()).Maxt {
+	if c.kind == mergedMonth || q.Maxt < c.opts.Store.Folding(c.opts.Clock.Now()).Maxt {
 		ranges = windowFetches(q, here, there, fetchSamples)
 	} else {
-		ranges = fetches(q, here, there, newFetchLimit(c.placement, c.opts.Self, c.opts.ActiveSeries(), q.Shards.Bits))
+		ranges = fetches(q, here, there, newFetchLimit(c.placement, c.opts.Self, c.opts.Store.Active(), q.Shards.Bits))
 	}
 
 	for _, s := range ranges {
-		n, err := c.opts.Fetch(ctx, from, s, func(bytes int) error {
+		n, err := c.opts.Replica.Fetch(ctx, from, s, func(bytes int) error {
 			c.metrics.bytes.Add(float64(bytes))
 			return c.opts.Throttle.Take(ctx, bytes)
 		})
@@ -180,7 +180,7 @@ func (r *Repairer) ask(ctx context.Context, node placement.NodeID, q DigestReque
 func (r *Repairer) call(ctx context.Context, node placement.NodeID, method string, req []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	return r.opts.Call(ctx, node, method, req)
+	return r.opts.Cluster.Call(ctx, node, method, req)
 }
 
 // digests computes digests of this node's samples, for itself or another node. It does so for one question at a time.
@@ -193,5 +193,5 @@ func (r *Repairer) digests(ctx context.Context, q DigestRequest) ([]series.Diges
 	}
 	begin := time.Now()
 	defer func() { r.metrics.digesting.Add(time.Since(begin).Seconds()) }()
-	return r.opts.Digests(ctx, q)
+	return r.opts.Store.Digests(ctx, series.DigestQuery(q))
 }

@@ -42,9 +42,9 @@ func (r *Repairer) due(p *placement.Placement) (tasks []task) {
 	for _, g := range r.Gaps() {
 		tasks = append(tasks, taskOf(g))
 	}
-	tellers := r.opts.Reporters()
+	tellers := r.opts.Hints.Reporters()
 	for _, n := range tellers {
-		if n == r.opts.Self || r.opts.Alive(n) {
+		if n == r.opts.Self || r.opts.Cluster.Alive(n) {
 			tasks = append(tasks, task{teller: n})
 		}
 	}
@@ -71,12 +71,12 @@ func (r *Repairer) due(p *placement.Placement) (tasks []task) {
 
 	// If samples were deleted and then restored, an outdated store has them only until it carries out the deletion again.
 	now := time.Now()
-	return slices.DeleteFunc(tasks, func(t task) bool { return now.Before(r.tried[t].next) || t.forgot && r.opts.Deleting() })
+	return slices.DeleteFunc(tasks, func(t task) bool { return now.Before(r.tried[t].next) || t.forgot && r.opts.Replica.Deleting() })
 }
 
 func (r *Repairer) countAlive(p *placement.Placement) (alive int) {
 	for i := range p.Nodes {
-		if r.opts.Alive(p.Nodes[i].ID) {
+		if r.opts.Cluster.Alive(p.Nodes[i].ID) {
 			alive++
 		}
 	}
@@ -141,7 +141,7 @@ func (r *Repairer) repairGap(ctx context.Context, t task, reported *reports) err
 
 		// The intact shards of a corrupt part would compare as equal, and then be deleted with it.
 		for _, part := range g.Parts {
-			if err := r.opts.Quarantine(part); err != nil {
+			if err := r.opts.Replica.Quarantine(part); err != nil {
 				return fmt.Errorf("quarantine part %s: %w", part, err)
 			}
 		}
@@ -184,7 +184,7 @@ func (r *Repairer) gap(t task) (Gap, bool) {
 // close deletes a gap of this node, unless it has changed.
 func (r *Repairer) close(ctx context.Context, g Gap) error {
 	if len(g.Parts) > 0 {
-		if err := r.opts.Closed(ctx, g); err != nil {
+		if err := r.opts.Replica.DropParts(ctx, g.Parts); err != nil {
 			return err
 		}
 	}
@@ -209,13 +209,13 @@ var errAllLost = errors.New("the other replicas have lost samples too")
 // complete. If too few replicas can be compared, it still copies what they have.
 func (r *Repairer) repairTimeRange(ctx context.Context, t task) error {
 	now := r.opts.Clock.Now()
-	mint, maxt := reach(t.from, t.to, r.opts.KeptFrom(now), now)
+	mint, maxt := reach(t.from, t.to, r.opts.Store.KeptFrom(now), now)
 	defer r.take(t, mint, maxt)()
 	var lacking error
 	report := lossReport{Repairer: r}
 	for days := int64(1); maxt >= mint; { // The latest days are first.
 		due := series.Span{Mint: max(mint, floor(maxt, dayMillis)-(days-1)*dayMillis), Maxt: maxt}
-		next := r.layoutOf(ctx, r.opts.Placement(), due).lastPeriod(due, series.Span{Mint: mint, Maxt: maxt})
+		next := r.layoutOf(ctx, r.opts.Cluster.Placement(), due).lastPeriod(due, series.Span{Mint: mint, Maxt: maxt})
 		begin := next.Mint
 		m, some, err := r.repairPeriod(ctx, next, t.forgot, func(share float64) { r.come(mint, begin, maxt, share) })
 		if err == nil {
@@ -247,7 +247,7 @@ var errDifferent = errors.New("the replicas differ")
 // repairPeriod is repairTimeRange for one period. It returns the comparisons and whether any node has samples, and calls done
 // with the finished share after each step.
 func (r *Repairer) repairPeriod(ctx context.Context, of period, forgot bool, done func(share float64)) (_ met, some bool, err error) {
-	p := r.opts.Placement()
+	p := r.opts.Cluster.Placement()
 	all, m := own(p, r.opts.Self), met{}
 	for left := all; len(left) > 0; {
 		q := r.nextStep(&of, p.Bits, left)
@@ -271,13 +271,13 @@ func (r *Repairer) repairPeriod(ctx context.Context, of period, forgot bool, don
 
 // judge returns an error if the comparisons were not enough according to the present placement.
 func (r *Repairer) judge(m met, compared []series.Shard, forgot bool) error {
-	now := r.opts.Placement()
+	now := r.opts.Cluster.Placement()
 	shards := own(now, r.opts.Self)
 	if slices.ContainsFunc(shards, func(s series.Shard) bool { return !slices.Contains(compared, s) }) {
 		return errNotEnough
 	}
 	switch {
-	case !m.all(now, r.opts.Self, r.opts.Alive, shards):
+	case !m.all(now, r.opts.Self, r.opts.Cluster.Alive, shards):
 		return errNotEnough
 	case m.enough(now, r.opts.Self, shards, forgot):
 		return nil

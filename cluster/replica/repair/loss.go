@@ -30,7 +30,7 @@ func decodeLoss(b []byte) (l placement.HintLoss, some bool, err error) {
 
 // ServeLost tells another node which samples for it were discarded.
 func (r *Repairer) ServeLost(_ context.Context, from placement.NodeID, _ []byte) ([]byte, error) {
-	if l, some := r.opts.Lost(from); some {
+	if l, some := r.opts.Hints.Lost(from); some {
 		return encodeLoss(l), nil
 	}
 	return noLoss(), nil
@@ -40,7 +40,7 @@ func (r *Repairer) ServeLost(_ context.Context, from placement.NodeID, _ []byte)
 func (r *Repairer) ServeRepaired(_ context.Context, from placement.NodeID, req []byte) ([]byte, error) {
 	l, some, err := decodeLoss(req)
 	if err == nil && some {
-		err = r.opts.Repaired(from, l)
+		err = r.opts.Hints.Repaired(from, l)
 	}
 	return nil, err
 }
@@ -48,7 +48,7 @@ func (r *Repairer) ServeRepaired(_ context.Context, from placement.NodeID, req [
 // loss asks a node which samples it has discarded.
 func (r *Repairer) loss(ctx context.Context, teller placement.NodeID) (placement.HintLoss, bool, error) {
 	if teller == r.opts.Self {
-		l, some := r.opts.Lost(teller)
+		l, some := r.opts.Hints.Lost(teller)
 		return l, some, nil
 	}
 	b, err := r.call(ctx, teller, LostMethod, noLoss())
@@ -61,7 +61,7 @@ func (r *Repairer) loss(ctx context.Context, teller placement.NodeID) (placement
 // repaired tells the node that the loss is repaired.
 func (r *Repairer) repaired(ctx context.Context, teller placement.NodeID, l placement.HintLoss) error {
 	if teller == r.opts.Self {
-		return r.opts.Repaired(teller, l)
+		return r.opts.Hints.Repaired(teller, l)
 	}
 	_, err := r.call(ctx, teller, RepairedMethod, encodeLoss(l))
 	return err

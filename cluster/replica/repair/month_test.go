@@ -16,22 +16,22 @@ import (
 // april is the start of the month in which inWorld runs. The samples begin six days earlier.
 var april = time.Date(2000, time.April, 1, 0, 0, 0, 0, time.UTC).UnixMilli()
 
-func (w *world) mergedBefore(time.Time) int64 {
-	if w.aged {
+func (m *member) MergedBefore(time.Time) int64 {
+	if m.world.aged {
 		return april
 	}
 	return math.MinInt64
 }
 
-// downsampling says that an aged world has downsampled the first three days of april.
-func (w *world) downsampling(time.Time) series.Span {
-	if w.aged {
+// Folding says that an aged world has downsampled the first three days of april.
+func (m *member) Folding(time.Time) series.Span {
+	if m.world.aged {
 		return series.Span{Mint: april + 3*dayMillis + 1, Maxt: april + 3*dayMillis + hourMillis}
 	}
 	return series.Span{Maxt: -1}
 }
 
-func (m *member) quarantine(string) error {
+func (m *member) Quarantine(string) error {
 	m.world.change(func() {
 		if m.corrupt != nil {
 			m.lose(m.corrupt.Mint, m.corrupt.Maxt, 0)
@@ -48,7 +48,7 @@ func (w *world) extentOf(s sample) series.Span {
 	return series.Aligned(s.t, dayMillis)
 }
 
-func (m *member) extents(_ context.Context, sel series.Selector) (all []series.Extent, _ error) {
+func (m *member) Extents(_ context.Context, sel series.Selector) (all []series.Extent, _ error) {
 	m.world.mu.Lock()
 	defer m.world.mu.Unlock()
 	for s := range m.samples {
@@ -156,7 +156,7 @@ func TestCorruptPartIsNotCompared(t *testing.T) {
 
 		require.NoError(t, one.Lacks(Gap{From: march.Mint, To: march.Maxt, Forgot: true, Parts: []string{"march"}}))
 		w.wait("the gap is closed", time.Hour, func() bool { return len(one.Gaps()) == 0 })
-		require.NoError(t, one.quarantine("march"))
+		require.NoError(t, one.Quarantine("march"))
 		require.True(t, w.same(node(1), node(2), math.MaxInt64))
 	})
 }

@@ -51,8 +51,8 @@ func (r *Repairer) layoutOf(ctx context.Context, p *placement.Placement, span se
 	sel := series.Selector{Mint: series.MonthOf(span.Mint).Mint, Maxt: series.MonthOf(span.Maxt).Maxt, Shards: setOf(p.Bits, shards)}
 
 	// Extents only save work. If a part can't be read, its comparison fails too, and reports that.
-	extents, _ := r.opts.Extents(ctx, sel)
-	return layout{extents: extents, mergedBefore: r.opts.MergedBefore(r.opts.Clock.Now()), shards: len(shards)}
+	extents, _ := r.opts.Store.Extents(ctx, sel)
+	return layout{extents: extents, mergedBefore: r.opts.Store.MergedBefore(r.opts.Clock.Now()), shards: len(shards)}
 }
 
 // isMerged reports whether the month of a time is stored as one part here, or is due to be on all replicas.

@@ -89,7 +89,7 @@ func (r *Repairer) Gaps() []Gap {
 // Recovering reports whether this node has lost samples, and has yet to copy them from the replicas that are alive. It is false
 // while shards are copied to the node, because repair waits for those copies, which may in turn wait for a dead node.
 func (r *Repairer) Recovering() bool {
-	if p := r.opts.Placement(); p == nil || fills(p, r.opts.Self) {
+	if p := r.opts.Cluster.Placement(); p == nil || fills(p, r.opts.Self) {
 		return false
 	}
 
@@ -138,9 +138,9 @@ func (r *Repairer) change(change func(*state)) *state {
 // Run repairs until ctx is done.
 func (r *Repairer) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
-		changed := r.opts.Changed()
+		changed := r.opts.Cluster.Changed()
 		var pause time.Duration
-		p := r.opts.Placement()
+		p := r.opts.Cluster.Placement()
 		switch {
 		case p == nil:
 			pause = math.MaxInt64
@@ -168,12 +168,12 @@ func (r *Repairer) wait(ctx context.Context, changed <-chan struct{}, pause time
 		case <-timer.C:
 		case <-changed:
 			timer.Stop()
-			changed = r.opts.Changed()
+			changed = r.opts.Cluster.Changed()
 		case <-ctx.Done():
 			timer.Stop()
 			return
 		}
-		if p := r.opts.Placement(); p != nil && (pause == math.MaxInt64 || len(r.due(p)) > 0) {
+		if p := r.opts.Cluster.Placement(); p != nil && (pause == math.MaxInt64 || len(r.due(p)) > 0) {
 			return
 		}
 	}
@@ -182,7 +182,7 @@ func (r *Repairer) wait(ctx context.Context, changed <-chan struct{}, pause time
 func (r *Repairer) calendar(now time.Time) calendar {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return calendar{now: now.UnixMilli(), keptFrom: r.opts.KeptFrom(now), folding: r.opts.Downsampling(now), compared: r.mu.state.Compared}
+	return calendar{now: now.UnixMilli(), keptFrom: r.opts.Store.KeptFrom(now), folding: r.opts.Store.Folding(now), compared: r.mu.state.Compared}
 }
 
 // passed returns the value of the metric for the oldest comparison.

@@ -86,68 +86,7 @@ func (w *world) change(f func()) {
 func (m *member) start() {
 	w := m.world
 	m.reg = prometheus.NewRegistry()
-	r, err := New(Options{
-		Self: m.id, Dir: "data", FS: m.disk, Registerer: m.reg,
-		Placement: func() *placement.Placement { w.mu.Lock(); defer w.mu.Unlock(); return w.placement },
-		Changed:   func() <-chan struct{} { w.mu.Lock(); defer w.mu.Unlock(); return w.changed },
-		Alive:     func(n placement.NodeID) bool { w.mu.Lock(); defer w.mu.Unlock(); return !w.nodes[n].dead },
-		Reporters: func() (ids []placement.NodeID) {
-			w.mu.Lock()
-			defer w.mu.Unlock()
-			for id, n := range w.nodes {
-				if _, ok := n.lost[m.id]; ok {
-					ids = append(ids, id)
-				}
-			}
-			return ids
-		},
-		KeptFrom:     func(now time.Time) int64 { return now.Add(-retention).UnixMilli() },
-		ActiveSeries: func() int { return 0 },
-		Digests:      m.digests,
-		Extents:      m.extents, MergedBefore: w.mergedBefore,
-		Call: func(ctx context.Context, to placement.NodeID, method string, req []byte) ([]byte, error) {
-			w.mu.Lock()
-			fail := w.nodes[to].fail
-			w.mu.Unlock()
-			other := w.nodes[to].running.Load()
-			switch {
-			case to == m.id:
-				return nil, errors.New("a node called itself")
-			case fail != nil:
-				return nil, fail
-			case other == nil:
-				return nil, errors.New("it does not run")
-			case method == checkMethod:
-				return other.serveCheck(ctx, m.id, req)
-			case method == LostMethod:
-				return other.ServeLost(ctx, m.id, req)
-			case method == RepairedMethod:
-				return other.ServeRepaired(ctx, m.id, req)
-			}
-			return other.Serve(ctx, req)
-		},
-		Lost: func(n placement.NodeID) (placement.HintLoss, bool) {
-			w.mu.Lock()
-			defer w.mu.Unlock()
-			l, ok := m.lost[n]
-			return l, ok
-		},
-		Repaired: func(n placement.NodeID, l placement.HintLoss) error {
-			w.mu.Lock()
-			defer w.mu.Unlock()
-			if m.lost[n] == l {
-				delete(m.lost, n)
-			}
-			return nil
-		},
-		Fetch: m.fetch, Quarantine: m.quarantine, Downsampling: w.downsampling,
-		Closed: func(_ context.Context, g Gap) error {
-			w.mu.Lock()
-			defer w.mu.Unlock()
-			m.dropped = append(m.dropped, g.Parts...)
-			return nil
-		},
-	})
+	r, err := New(Options{Self: m.id, Cluster: m, Store: m, Hints: m, Replica: m, Dir: "data", FS: m.disk, Registerer: m.reg})
 	require.NoError(w.t, err)
 	m.Repairer = r
 	m.running.Store(r)
@@ -161,7 +100,86 @@ func (m *member) start() {
 	}
 }
 
-func (m *member) digests(_ context.Context, q DigestRequest) ([]series.Digest, error) {
+func locked[T any](w *world, f func() T) T {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return f()
+}
+
+func (m *member) Placement() *placement.Placement {
+	return locked(m.world, func() *placement.Placement { return m.world.placement })
+}
+
+func (m *member) Changed() <-chan struct{} {
+	return locked(m.world, func() <-chan struct{} { return m.world.changed })
+}
+
+func (m *member) Alive(id placement.NodeID) bool {
+	return locked(m.world, func() bool { return !m.world.nodes[id].dead })
+}
+
+func (m *member) Call(ctx context.Context, to placement.NodeID, method string, req []byte) ([]byte, error) {
+	fail := locked(m.world, func() error { return m.world.nodes[to].fail })
+	other := m.world.nodes[to].running.Load()
+	switch {
+	case to == m.id:
+		return nil, errors.New("a node called itself")
+	case fail != nil:
+		return nil, fail
+	case other == nil:
+		return nil, errors.New("it does not run")
+	case method == checkMethod:
+		return other.serveCheck(ctx, m.id, req)
+	case method == LostMethod:
+		return other.ServeLost(ctx, m.id, req)
+	case method == RepairedMethod:
+		return other.ServeRepaired(ctx, m.id, req)
+	}
+	return other.Serve(ctx, req)
+}
+
+func (m *member) Reporters() (ids []placement.NodeID) {
+	m.world.mu.Lock()
+	defer m.world.mu.Unlock()
+	for id, n := range m.world.nodes {
+		if _, ok := n.lost[m.id]; ok {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+func (m *member) Lost(id placement.NodeID) (placement.HintLoss, bool) {
+	m.world.mu.Lock()
+	defer m.world.mu.Unlock()
+	l, ok := m.lost[id]
+	return l, ok
+}
+
+func (m *member) Repaired(id placement.NodeID, l placement.HintLoss) error {
+	m.world.mu.Lock()
+	defer m.world.mu.Unlock()
+	if m.lost[id] == l {
+		delete(m.lost, id)
+	}
+	return nil
+}
+
+func (m *member) DropParts(_ context.Context, parts []string) error {
+	m.world.mu.Lock()
+	defer m.world.mu.Unlock()
+	m.dropped = append(m.dropped, parts...)
+	return nil
+}
+
+func (*member) KeptFrom(now time.Time) int64                                 { return now.Add(-retention).UnixMilli() }
+func (*member) Active() int                                                  { return 0 }
+func (*member) Deleting() bool                                               { return false }
+func (*member) Incomplete(series.Span) []placement.NodeID                    { return nil }
+func (*member) Unrecoverable(context.Context, *series.ShardSet, int64) error { return nil }
+
+func (m *member) Digests(_ context.Context, query series.DigestQuery) ([]series.Digest, error) {
+	q := DigestRequest(query)
 	m.world.mu.Lock()
 	defer m.world.mu.Unlock()
 	place := map[series.Shard]int{}
@@ -182,7 +200,7 @@ func (m *member) digests(_ context.Context, q DigestRequest) ([]series.Digest, e
 	return out, nil
 }
 
-func (m *member) fetch(_ context.Context, from placement.NodeID, s TimeRange, take Take) (n int64, err error) {
+func (m *member) Fetch(_ context.Context, from placement.NodeID, s TimeRange, take Take) (n int64, err error) {
 	m.world.mu.Lock()
 	defer m.world.mu.Unlock()
 	m.fetches = append(m.fetches, s)
@@ -378,7 +396,7 @@ func TestSameLossOfSeveralNodes(t *testing.T) {
 			before := testutil.ToFloat64(one.metrics.compared)
 			clear(one.tried)
 			require.True(t, one.repairGaps(t.Context(), w.placement))
-			require.Empty(t, one.opts.Reporters())
+			require.Empty(t, one.opts.Hints.Reporters())
 			return testutil.ToFloat64(one.metrics.compared) - before
 		}
 		require.Equal(t, comparisons(2), comparisons(2, 3))

@@ -63,9 +63,9 @@ func (r *Repairer) step(ctx context.Context, p *placement.Placement) time.Durati
 	if c.err != nil {
 		r.failed(ctx, "a day", c.err)
 	}
-	now := r.opts.Placement()
+	now := r.opts.Cluster.Placement()
 	isValid := c.err == nil && now != nil && now.Bits == p.Bits
-	if !isValid || c.kind != emptyDays && !c.met.all(now, r.opts.Self, r.opts.Alive, shards) {
+	if !isValid || c.kind != emptyDays && !c.met.all(now, r.opts.Self, r.opts.Cluster.Alive, shards) {
 		d.failed = true
 	}
 

@@ -32,7 +32,7 @@ func (r *Repairer) Serve(ctx context.Context, req []byte) ([]byte, error) {
 
 // holds reports whether this node has complete replicas of some shards, or of the shards of some parts.
 func (r *Repairer) holds(set *series.ShardSet) bool {
-	p := r.opts.Placement()
+	p := r.opts.Cluster.Placement()
 	if p == nil || set.Bits < p.Bits {
 		return false
 	}

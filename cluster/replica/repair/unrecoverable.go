@@ -45,8 +45,8 @@ type lossReport struct {
 
 // add reports the shards that the comparisons of a period leave unrecoverable.
 func (l *lossReport) add(ctx context.Context, m met, span series.Span, forgot bool) error {
-	p := l.opts.Placement()
-	lacking := l.opts.Lacking(span)
+	p := l.opts.Cluster.Placement()
+	lacking := l.opts.Replica.Incomplete(span)
 	lost := m.unrecoverable(p, l.opts.Self, forgot, func(id placement.NodeID) bool { return slices.Contains(lacking, id) })
 	lost = slices.DeleteFunc(lost, func(s series.Shard) bool { return slices.Contains(l.reported, s) })
 	if len(lost) == 0 {
@@ -57,7 +57,7 @@ func (l *lossReport) add(ctx context.Context, m met, span series.Span, forgot bo
 		"shards", len(lost), "to", time.UnixMilli(span.Maxt).UTC())
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
-	if err := l.opts.Unrecoverable(ctx, setOf(p.Bits, lost), span.Maxt); err != nil {
+	if err := l.opts.Replica.Unrecoverable(ctx, setOf(p.Bits, lost), span.Maxt); err != nil {
 		return fmt.Errorf("report the loss: %w", err)
 	}
 	l.reported = append(l.reported, lost...)
@@ -66,7 +66,7 @@ func (l *lossReport) add(ctx context.Context, m met, span series.Span, forgot bo
 
 // coversAll reports whether all of this node's shards were reported.
 func (l *lossReport) coversAll() bool {
-	return len(l.reported) > 0 && len(l.reported) >= len(own(l.opts.Placement(), l.opts.Self))
+	return len(l.reported) > 0 && len(l.reported) >= len(own(l.opts.Cluster.Placement(), l.opts.Self))
 }
 
 // writeOff turns a gap of forgotten samples into one of missed samples, once all shards were reported. Queries then merge the

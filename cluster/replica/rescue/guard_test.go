@@ -72,7 +72,7 @@ func (n *fakeNode) lose(shards ...series.Shard) {
 	n.lost = shardSet(shards...)
 }
 
-func (n *fakeNode) snapshot(_ context.Context, _ bool, complete func(string) error) (string, error) {
+func (n *fakeNode) Snapshot(_ context.Context, _ bool, complete func(string) error) (string, error) {
 	n.attempts++
 	if n.snapshotError != nil {
 		return "", n.snapshotError
@@ -82,21 +82,21 @@ func (n *fakeNode) snapshot(_ context.Context, _ bool, complete func(string) err
 	return name, errors.Join(n.fs.MkdirAll(dir, 0o700), complete(dir))
 }
 
+func (n *fakeNode) Shards(context.Context) (*series.ShardSet, error) { return n.held, nil }
+
+func (n *fakeNode) Drop(context.Context, *series.ShardSet, uint32) error {
+	n.drops++
+	return nil
+}
+
 func (n *fakeNode) start() *Guard {
 	return Open(Options{
 		Self:        self,
 		Placement:   func() *placement.Placement { return n.placement },
 		Newest:      func() uint64 { return n.newest },
 		LossesAfter: func(uint64) (uint64, *series.ShardSet, bool) { return n.loss, n.lost, !n.unheard },
-		Store: Store{
-			Shards:   func(context.Context) (*series.ShardSet, error) { return n.held, nil },
-			Snapshot: n.snapshot,
-			Drop: func(context.Context, *series.ShardSet, uint32) error {
-				n.drops++
-				return nil
-			},
-		},
-		Empty: n.held.Len() == 0, Dir: dataDir, FS: n.fs, Logger: slog.New(slog.DiscardHandler),
+		Store:       n,
+		Empty:       n.held.Len() == 0, Dir: dataDir, FS: n.fs, Logger: slog.New(slog.DiscardHandler),
 	})
 }
 

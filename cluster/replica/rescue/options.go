@@ -31,11 +31,11 @@ type Options struct {
 }
 
 // Store is the storage of the node.
-type Store struct {
+type Store interface {
 	// Shards flushes the head, and returns the shards that have samples.
-	Shards func(context.Context) (*series.ShardSet, error)
+	Shards(context.Context) (*series.ShardSet, error)
 	// Snapshot is storage.DB.Snapshot.
-	Snapshot func(ctx context.Context, skipHead bool, complete func(dir string) error) (name string, err error)
+	Snapshot(ctx context.Context, skipHead bool, complete func(dir string) error) (name string, err error)
 	// Drop is storage.DB.DropShards.
-	Drop func(ctx context.Context, shards *series.ShardSet, before uint32) error
+	Drop(ctx context.Context, shards *series.ShardSet, before uint32) error
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"net/http"
 
-	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/ingest/bulk"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
@@ -24,7 +23,7 @@ func (s *stack) openBulk(*scope) error {
 		},
 	}
 	if s.member != nil {
-		opts.Member = bulkMember{s.member}
+		opts.Member = s.member.replicas
 	}
 	replicas := bulk.NewCluster(opts)
 	s.imports = replicas
@@ -40,28 +39,6 @@ func (s *stack) openBulk(*scope) error {
 		route{"GET " + bulk.Path, http.HandlerFunc(h.ServeTarget)},
 		route{"POST " + bulk.Path, s.writes.Guard(s.acknowledged(h))})
 	return nil
-}
-
-// bulkMember implements bulk.Member.
-type bulkMember struct{ *member }
-
-func (m bulkMember) Joined() <-chan struct{} { return m.placed }
-
-func (m bulkMember) CatchUp(ctx context.Context, from placement.NodeID, epoch uint64) error {
-	return m.cluster.CatchUp(ctx, from, epoch)
-}
-
-func (m bulkMember) RecordLoss(nodes []placement.NodeID, span series.Span) error {
-	if err := m.outbox.Lose(nodes, span.Mint, span.Maxt); err != nil {
-		return err
-	}
-	return m.tryPublishGaps()
-}
-
-func (m bulkMember) LastDeletion() uint64 { return m.deleter.Last() }
-
-func (m bulkMember) AfterDeletion(ctx context.Context, number uint64, f func(last uint64) error) error {
-	return m.deleter.After(ctx, number, f)
 }
 
 // textAsChunks reports whether nothing happens to received samples that imported chunks would bypass.

@@ -2,12 +2,10 @@ package node
 
 import (
 	"context"
-	"math"
 	"reflect"
 
 	"github.com/prometheus/prometheus/model/relabel"
 
-	"github.com/barograph-db/barograph/cluster/replica/deletions"
 	"github.com/barograph-db/barograph/cluster/retentionrules"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/readers"
@@ -58,10 +56,7 @@ func (s *stack) openRetention(*scope) error {
 		ParseSelector: s.engine.ParseSelector,
 	}
 	if m := s.member; m != nil {
-		opts.Announce = func(ctx context.Context, cutoff int64) error {
-			_, err := m.deleter.Submit(ctx, deletions.Deletion{Mint: math.MinInt64, Maxt: cutoff, What: []byte(expiredSamples)})
-			return err
-		}
+		opts.Announce = m.replicas.AnnounceExpiry
 	}
 	k := retentionrules.New(opts)
 	s.watchConfig(func(f *config.File) { k.Set(f.RetentionRules()) })

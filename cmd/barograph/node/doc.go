@@ -16,8 +16,8 @@
 //	       ...
 //	       context done: writes get 503, requests drain, and the storage is closed last
 //
-// member is the part of the wiring that only a node in a cluster has: replication, repair and shard moves. Only its file
-// cluster.go may import package rpc.
+// member has the parts that only a node in a cluster has. ingest/replication takes writes to the replicas, and cluster/replica keeps
+// them complete. Only its file cluster.go may import package rpc.
 //
 // # Reload
 //

@@ -37,5 +37,5 @@ func (s *stack) acknowledgeOwnLoss() error {
 	if s.member == nil {
 		return errors.Join(s.db.ForgetLoss(), s.db.AcknowledgeLostParts())
 	}
-	return s.member.acknowledgeLoss()
+	return s.member.replicas.AcknowledgeLoss()
 }

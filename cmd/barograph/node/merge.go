@@ -30,7 +30,7 @@ func (s *stack) openMerger(*scope) error {
 		State:   s.states.merge, Propose: s.peers.Propose, Logger: s.logger,
 	}
 	if s.member != nil {
-		opts.Correct = s.member.correctSamples
+		opts.Correct = s.member.replicas.Correct
 	}
 	s.merger = merge.New(opts)
 	return nil

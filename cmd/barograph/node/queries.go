@@ -35,7 +35,7 @@ func (s *stack) openQueryPath(c *scope) (err error) {
 	opts.Unfilled = s.unfilled
 	s.erase = s.db.Delete
 	if m := s.member; m != nil {
-		opts.Cluster, s.erase = m.querier(), m.deleteSeries
+		opts.Cluster, s.erase = m.querier(s.fitness.Fit), m.replicas.DeleteSeries
 	}
 	if s.engine, err = querier.New(s.db, opts); err != nil {
 		return err
@@ -95,7 +95,7 @@ func (s *stack) apiOptions() api.Options {
 		Registerer:     s.registry,
 	}
 	if m := s.member; m != nil {
-		opts.Store.Stats, opts.Admin.CleanTombstones = s.clusterStats, m.cleanTombstones
+		opts.Store.Stats, opts.Admin.CleanTombstones = s.clusterStats, m.replicas.CleanTombstones
 	}
 	return opts
 }

@@ -213,7 +213,7 @@ func (m *simulation) silentNode() {
 	m.eventually(time.Minute, func() bool {
 		return !slices.ContainsFunc(others, func(n *simNode) bool {
 			return !slices.Contains(n.member().watched().Silent(), x.id().String()) ||
-				slices.ContainsFunc(others, func(healthy *simNode) bool { return n.member().lacking.Silent(healthy.id()) })
+				slices.ContainsFunc(others, func(healthy *simNode) bool { return n.member().replicas.Silent(healthy.id()) })
 		})
 	})
 	frames := m.metric(x, "barograph_router_frames_total{target=\"local\"}")
@@ -222,7 +222,7 @@ func (m *simulation) silentNode() {
 			m.fail("%s does not know that %s is silent", n.name, x.name)
 		}
 		for _, healthy := range others {
-			if n.member().lacking.Silent(healthy.id()) {
+			if n.member().replicas.Silent(healthy.id()) {
 				m.fail("%s takes %s for silent", n.name, healthy.name)
 			}
 		}

@@ -103,7 +103,7 @@ func (m *simulation) sendToAll(n *simNode, metric string, t int64, end bool) {
 			b.Add(s, t, math.Pi)
 		}
 	}
-	res, err := b.Append(context.Background(), n.member().writer)
+	res, err := b.Append(context.Background(), n.member().writes.Writer)
 	require.NoError(m.t, err)
 	require.Empty(m.t, res.Rejections)
 }

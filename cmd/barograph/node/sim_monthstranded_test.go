@@ -48,7 +48,7 @@ func (s *strandedDays) droppedUntil(n *simNode) int64 {
 		return until
 	}
 
-	horizons, _ := p.node.membership.Load().horizon.View()
+	horizons, _ := p.node.membership.Load().replicas.Parts().Horizon.View()
 	for _, g := range horizons {
 		if g.Node == s.small && g.Kind == placement.Expired {
 			until = max(until, g.Maxt)

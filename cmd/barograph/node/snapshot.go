@@ -9,7 +9,6 @@ import (
 	"github.com/barograph-db/barograph/cluster/catalog"
 	"github.com/barograph-db/barograph/cluster/completeness"
 	"github.com/barograph-db/barograph/cluster/protocol"
-	"github.com/barograph-db/barograph/cluster/replica/losses"
 	"github.com/barograph-db/barograph/cmd/barograph/process/datadir"
 	"github.com/barograph-db/barograph/ingest/bulk"
 	"github.com/barograph-db/barograph/storage/coverage"
@@ -45,7 +44,7 @@ func (s *stack) snapshot(ctx context.Context, skipHead bool) (string, error) {
 func (s *stack) snapshotCoverage() catalog.SnapshotCoverage {
 	lacks := catalog.CoverageOfSnapshot(s.retainedCoverage())
 	if s.member != nil {
-		lacks.Replica = lacks.Replica.Merge(losses.OfGaps(s.member.repairer.Gaps()))
+		lacks.Replica = lacks.Replica.Merge(s.member.replicas.LostSamples())
 	}
 	return lacks
 }

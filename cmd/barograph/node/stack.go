@@ -266,10 +266,10 @@ func (s *stack) openPeers(c *scope) error {
 		s.peers = s.standalone
 		s.versioned.Store(new(upgrade.Cluster(s.standalone)))
 	} else {
-		if s.member, err = s.openMember(s.db, s.lastLoss, id, created, s.states); err != nil {
+		if s.member, err = s.openMember(id, created); err != nil {
 			return err
 		}
-		s.peers, s.member.expired = s.member.cluster, s.states.retention.History
+		s.peers = s.member.cluster
 		s.versioned.Store(new(upgrade.Cluster(s.member.cluster)))
 		s.retention.Announce(s.member.cluster)
 		s.monitor.WatchCluster(s.member.watched())
@@ -326,19 +326,19 @@ func (s *stack) join(c *scope) error {
 	running, leave := context.WithCancel(context.WithoutCancel(c.ctx))
 	done := make(chan error, 1)
 	go func() {
-		err := m.run(running)
+		err := m.run(running, s.monitor)
 		if running.Err() == nil {
 			c.fail(errors.Join(errors.New("the cluster service of this node stopped"), err))
 		}
 		done <- err
 	}()
 	c.onStop(func() error {
-		m.stopWriting()
+		m.writes.StopWriting()
 		leave()
 		return <-done
 	})
 	select {
-	case <-m.placed:
+	case <-m.replicas.Joined():
 	case <-c.shutdown.Done():
 	}
 	if c.shutdown.Err() != nil {

@@ -196,7 +196,7 @@ func (s *stack) deleteSeries(ctx context.Context, mint, maxt int64, ms ...*label
 
 // isDeleting reports whether samples may be missing because of a deletion that is not recorded yet.
 func (s *stack) isDeleting() bool {
-	return s.deleting.Load() > 0 || s.member != nil && s.member.deleter.UnderWay()
+	return s.deleting.Load() > 0 || s.member != nil && s.member.replicas.DeletionUnderWay()
 }
 
 // replicateDeletion repeats a deletion of the primary. If this site has backups from its own time as the primary, it records the

@@ -53,7 +53,7 @@ func (s *stack) openWritePath(*scope) error {
 	}
 	var store ingest.Store = unbatched{s.db, gather.New(s.storeOf(s.db), gather.Options{Delayed: s.admission.Observe})}
 	if m := s.member; m != nil {
-		store, opts.Forwarder = m.router, m.forwarder
+		store, opts.Forwarder = m.writes.Router, m.writes.Forwarder
 	}
 	s.openClock()
 	var err error
@@ -68,7 +68,7 @@ func (s *stack) openWritePath(*scope) error {
 		return err
 	}
 	if s.member != nil {
-		s.member.writer = writer
+		s.member.writes.Writer = writer
 	}
 	s.relabelReceived(writer)
 	s.arrivals = newArrivals(s.cfg.Rules, s.clock, s.registry)
@@ -89,7 +89,7 @@ func (s *stack) openWritePath(*scope) error {
 func (s *stack) seriesMemory() limit.MemoryUse {
 	head, copied := s.db.SeriesMemory(), int64(0)
 	if s.member != nil {
-		copied = s.member.router.LabelBytes()
+		copied = s.member.writes.Router.LabelBytes()
 	}
 	return limit.MemoryUse{
 		Series: head.Series, Labels: head.LabelBytes + copied, Costs: head.CostBytes, Used: head.UsedBytes,
@@ -126,7 +126,7 @@ func (s *stack) openQuotas() (ingest.Quotas, error) {
 	}
 	opts := quota.Options{Store: s.db, Users: s.users, Registerer: s.registry}
 	if m := s.member; m != nil {
-		opts.Placement, opts.Self = m.router.Placement, m.cluster.Self()
+		opts.Placement, opts.Self = m.writes.Router.Placement, m.cluster.Self()
 	}
 	return quota.New(opts)
 }
