@@ -24,8 +24,10 @@ import (
 )
 
 const (
+	// OutboxDir is the folder of the hints in the data directory.
+	OutboxDir = "outbox"
+
 	framesMethod = "ingest.frames"
-	outboxDir    = "outbox"
 	// outboxSegments is the minimum number of segments in an outbox, so that it discards only a small part at a time.
 	outboxSegments = 8
 )
@@ -65,7 +67,7 @@ func Open(opts Options) (*Replicator, error) {
 	r.mu.peers = map[placement.NodeID]*peer{}
 
 	hints := outbox.Options{
-		Dir: filepath.Join(opts.Dir, outboxDir), FS: opts.FS, MaxBytes: opts.MaxHintBytes, Logger: opts.Logger, Registerer: opts.Registerer,
+		Dir: filepath.Join(opts.Dir, OutboxDir), FS: opts.FS, MaxBytes: opts.MaxHintBytes, Logger: opts.Logger, Registerer: opts.Registerer,
 	}
 	hints.EnsureDefaults()
 	hints.SegmentBytes = min(hints.SegmentBytes, max(1, hints.MaxBytes/outboxSegments))

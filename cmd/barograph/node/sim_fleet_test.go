@@ -28,6 +28,7 @@ import (
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cluster/simnet"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
+	"github.com/barograph-db/barograph/ingest/replication"
 	"github.com/barograph-db/barograph/storage/storagetest/crashfs"
 )
 
@@ -192,7 +193,7 @@ func (n *simNode) disk() vfs.FS {
 				return syscall.EACCES
 			}
 			agrees := strings.Contains(op.Path, "/raft/")
-			if n.full.Load() && !strings.Contains(op.Path, "/"+outboxDir+"/") && !agrees || n.mute.Load() && agrees {
+			if n.full.Load() && !strings.Contains(op.Path, "/"+replication.OutboxDir+"/") && !agrees || n.mute.Load() && agrees {
 				return syscall.ENOSPC
 			}
 		}

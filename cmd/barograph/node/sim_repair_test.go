@@ -24,6 +24,7 @@ import (
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cluster/replica/gaps"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
+	"github.com/barograph-db/barograph/ingest/replication"
 	"github.com/barograph-db/barograph/storage"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
@@ -126,7 +127,7 @@ func (m *simulation) forgotten() {
 	m.busy(20 * time.Second)
 	for _, n := range m.nodes[:2] {
 		m.stop(n)
-		require.NoError(m.t, n.mem.RemoveAll(filepath.Join(n.cfg.Storage.Path, outboxDir)))
+		require.NoError(m.t, n.mem.RemoveAll(filepath.Join(n.cfg.Storage.Path, replication.OutboxDir)))
 	}
 	m.startAll(m.nodes)
 	m.busy(5 * time.Second)
