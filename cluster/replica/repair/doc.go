@@ -44,7 +44,7 @@
 // that may lack a sample after a write. A replica that missed samples counts, since others of the quorum have them. A
 // replica that forgot samples of that time does not count, and neither does this one if it did. If too few replicas are
 // left that count, the gap is closed when all were compared, since no node has more. Unless one of them has no gap,
-// samples may then be lost for good, which is reported first (Options.Unrecoverable). While this node receives copies of
+// samples may then be lost for good, which is reported first (Replica.Unrecoverable). While this node receives copies of
 // shards, it closes no gap, or those copies would have to start again.
 //
 // The digests may still differ afterwards: the other node may lack samples that this one has. It copies them itself.

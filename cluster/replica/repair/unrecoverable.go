@@ -10,7 +10,7 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// reportTimeout limits a call of Options.Unrecoverable, which may wait for a Raft leader.
+// reportTimeout limits a call of Replica.Unrecoverable, which may wait for a Raft leader.
 const reportTimeout = 30 * time.Second
 
 // unrecoverable returns the shards of which acknowledged samples may be on no replica, after all were compared. forgot says that

@@ -43,7 +43,7 @@ type running struct {
 	stop   func() error // ends the node and returns what Run returned
 }
 
-// patience is for what must come. A machine may stand still for seconds when its disk is busy.
+// patience is the timeout for events that a test expects. It is long, because a machine with a busy disk can stall for seconds.
 const patience = time.Minute
 
 // testConfig is for a node on a free port, with its own directory, and with free space however full the disk of the tests is. The
