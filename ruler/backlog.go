@@ -130,7 +130,7 @@ func (u *runner) awaitRecorded(ctx context.Context, at int64) bool {
 			if u.inputs[input.Key].at != g.Recorded() {
 				u.inputs[input.Key] = position{g.Recorded(), now}
 			}
-			return now.Sub(u.inputs[input.Key].since) > u.opts.Patience+stalled
+			return now.Sub(u.inputs[input.Key].since) > u.opts.RetryTimeout+stalled
 		})
 		if !awaited {
 			return false

@@ -59,7 +59,7 @@ type backlogScene struct {
 }
 
 // newBacklogScene runs a fleet for a minute, and restarts it after an outage of two minutes.
-func newBacklogScene(t *testing.T, nodes int, groups string, edit func(*ruler.Options), senders ...*laggard) *backlogScene {
+func newBacklogScene(t *testing.T, nodes int, groups string, edit func(*options), senders ...*laggard) *backlogScene {
 	s := &backlogScene{fleet: newFleet(t, nodes, groups), senders: senders}
 	s.forgets, s.edit = true, edit
 	for _, l := range senders {
@@ -203,7 +203,7 @@ func (s *backlogScene) requireUnharmed() {
 func TestRulesWaitForASlowBacklog(t *testing.T) {
 	for _, nodes := range []int{1, 3} {
 		bubble.Test(t, func(t *testing.T) {
-			edit := func(o *ruler.Options) { o.CatchUp = 5 * time.Minute }
+			edit := func(o *options) { o.CatchUp = 5 * time.Minute }
 			s := newBacklogScene(t, nodes, backlogRules+chainedRules, edit, &laggard{speed: 5}, &laggard{speed: 1.1, node: nodes - 1})
 			s.deliver(8 * time.Minute)
 			s.setLocal(2 * time.Minute)
@@ -288,7 +288,7 @@ func TestWaitForABacklogEnds(t *testing.T) {
 	for name, c := range map[string]struct {
 		senders  []*laggard
 		dies     time.Duration // the first sender
-		edit     func(*ruler.Options)
+		edit     func(*options)
 		from, to time.Duration // when the alert resolves that needs all senders
 	}{
 		"the sender dies":        {senders: []*laggard{{speed: 1.1}}, dies: 8 * time.Minute, from: 9 * time.Minute, to: 11*time.Minute + 20*time.Second},
@@ -297,7 +297,7 @@ func TestWaitForABacklogEnds(t *testing.T) {
 		"one of two never gains": {senders: []*laggard{{speed: 1}, {speed: 1.2}}, from: 10 * time.Minute, to: 13 * time.Minute},
 		"the grace period is a limit": {
 			senders: []*laggard{{speed: 1.1}}, from: 7 * time.Minute, to: 7*time.Minute + 20*time.Second,
-			edit: func(o *ruler.Options) { o.Grace, o.GraceIsLimit = 7*time.Minute, true },
+			edit: func(o *options) { o.Grace, o.GraceIsLimit = 7*time.Minute, true },
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -140,7 +140,7 @@ func (e *evaluation) inputDeadline(state *ledger.Group, g *rules.Group) time.Tim
 	if looks > e.queryTime() || !due.Before(globalDue(e.group, e.queryTime())) {
 		return time.Time{}
 	}
-	return due.Add(e.opts.Patience + stalled)
+	return due.Add(e.opts.RetryTimeout + stalled)
 }
 
 // incompleteInput returns a metric that the rule at an index reads, and that has a gap because of a missing region. It

@@ -17,7 +17,7 @@ func watchDeltas(ctx context.Context) (context.Context, *atomic.Bool) {
 	return context.WithValue(ctx, deltasKey{}, noted), noted
 }
 
-// NoteDeltas is called by Options.Query or QueryGlobal with their context if an expression has taken deltas for other samples.
+// NoteDeltas is called by Queries.Query or QueryGlobal with their context if an expression has taken deltas for other samples.
 func NoteDeltas(ctx context.Context) {
 	if noted, ok := ctx.Value(deltasKey{}).(*atomic.Bool); ok {
 		noted.Store(true)

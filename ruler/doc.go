@@ -32,7 +32,7 @@
 // # Global groups
 //
 // A global group (rules.Mode) evaluates its expressions and the queries of its templates over all regions, with
-// Options.QueryGlobal. Its results are stored in this cluster, and all reads of them, such as for stale markers and restored
+// Queries.QueryGlobal. Its results are stored in this cluster, and all reads of them, such as for stale markers and restored
 // alerts, are local. Global groups have their own turns, and their alerts are repeated during a long evaluation (global.go). A
 // missing region makes a rule fail, together with the global rules that read its results (chain.go). A local rule that selects on
 // the region label gets a warning (regionlabel.go).

@@ -40,12 +40,10 @@ func (r *Ruler) DefaultGroup() *rules.Group {
 
 // ParseAlert parses an alerting rule that a client has sent, within the limits of an upload.
 func (r *Ruler) ParseAlert(ctx context.Context, raw rulefmt.Rule) (*rules.Rule, error) {
+	account, release := r.opts.Limits.UploadAccount(ctx)
+	defer release()
 	opts := r.settings.Load().Rules
-	if r.opts.Account != nil {
-		var release func()
-		opts.Account, release = r.opts.Account(ctx)
-		defer release()
-	}
+	opts.Account = account
 	return rules.Alert(raw, opts)
 }
 
@@ -82,11 +80,11 @@ var varying = regexp.MustCompile(`(?i:value)|query|\bnow\b|[.$](\W|$)`)
 
 // NewDryRun returns a DryRun of a rule with the limit of a group. query answers the queries in templates. Its memory
 // counts for the user in ctx until Close is called.
-func (r *Ruler) NewDryRun(ctx context.Context, g *rules.Group, rule *rules.Rule, query func(context.Context, string, int64) (promql.Vector, error)) *DryRun {
+func (r *Ruler) NewDryRun(ctx context.Context, g *rules.Group, rule *rules.Rule, query QueryFunc) *DryRun {
 	d := &DryRun{
 		ruler: r, rule: *rule, step: alert.Rule{For: rule.For, KeepFiringFor: rule.KeepFiringFor, Limit: g.Limit},
 		expand: r.expander(g, r.settings.Load().ExternalLabels), known: map[string]labels.Labels{},
-		memory: alert.Memory{Account: r.opts.Memory(ctx, true)},
+		memory: alert.Memory{Account: r.opts.Limits.AlertAccount(ctx, true)},
 	}
 	d.rule.Annotations, d.expand.Query, d.expand.Logger = labels.EmptyLabels(), query, slog.New(slog.DiscardHandler)
 	rule.Labels.Range(func(l labels.Label) {

@@ -96,8 +96,8 @@ var retryBackoff = backoff.Policy{Initial: 250 * time.Millisecond, Max: 5 * time
 // run evaluates the rules in order.
 func (e *evaluation) run(ctx context.Context) {
 	began := time.Now()
-	e.retryDeadline = began.Add(e.opts.Patience)
-	e.held.Account = e.opts.Memory(ctx, false)
+	e.retryDeadline = began.Add(e.opts.RetryTimeout)
+	e.held.Account = e.opts.Limits.AlertAccount(ctx, false)
 	e.after = memory{
 		alerts: map[rules.ID][]*alert.Alert{}, series: map[rules.ID]seriesSet{},
 		unwritten: map[rules.ID]bool{}, continues: map[rules.ID]int64{},
@@ -227,7 +227,7 @@ func (e *evaluation) attempt(ctx context.Context, try func(context.Context) erro
 
 // isTemporary reports whether an error is temporary.
 func isTemporary(err error) bool {
-	var passing *Passing
+	var passing *TemporaryError
 	return errors.As(err, &passing) || missesRegion(err)
 }
 
@@ -292,7 +292,7 @@ func (e *evaluation) acceptAlerts(r *rules.Rule, alerts []*alert.Alert, found []
 		return
 	}
 	var due []*alert.Alert
-	if e.opts.OtherSite != nil {
+	if e.opts.Sites.Paired() {
 		alerts, due = e.dueAtActiveSite(r, alerts, found)
 	} else {
 		alerts, due = alert.Due(e.sending(), alerts)

@@ -27,13 +27,13 @@ func solo(t *testing.T, refuse func([]ruler.Sample) error, lines ...string) (*ru
 	require.NoError(t, err)
 	writes := &[]string{}
 	return ruler.NewStandalone(g, labels.EmptyLabels(), ruler.Options{
-		Patience: time.Millisecond,
-		Query: func(_ context.Context, expr string, _ int64) (promql.Vector, error) {
+		RetryTimeout: time.Millisecond,
+		Queries: ruler.QueryFunc(func(_ context.Context, expr string, _ int64) (promql.Vector, error) {
 			if expr == "none" {
 				return nil, nil
 			}
 			return one(1), nil
-		},
+		}),
 		Append: func(_ context.Context, samples []ruler.Sample) error {
 			var names []string
 			for _, s := range samples {
@@ -105,7 +105,7 @@ func TestWaitingSamplesAreBounded(t *testing.T) {
 	}
 	var writes []int
 	s := ruler.NewStandalone(g, labels.EmptyLabels(), ruler.Options{
-		Query: func(context.Context, string, int64) (promql.Vector, error) { return many, nil },
+		Queries: ruler.QueryFunc(func(context.Context, string, int64) (promql.Vector, error) { return many, nil }),
 		Append: func(_ context.Context, samples []ruler.Sample) error {
 			writes = append(writes, len(samples))
 			return nil
@@ -127,13 +127,13 @@ rules:
 `}, rules.Options{})
 	require.NoError(t, err)
 	s := ruler.NewStandalone(g, labels.EmptyLabels(), ruler.Options{
-		Patience: time.Millisecond,
-		Query: func(_ context.Context, expr string, _ int64) (promql.Vector, error) {
+		RetryTimeout: time.Millisecond,
+		Queries: ruler.QueryFunc(func(_ context.Context, expr string, _ int64) (promql.Vector, error) {
 			if expr == "owner" && missing {
-				return nil, &ruler.Passing{Err: errors.New("shards are missing")}
+				return nil, &ruler.TemporaryError{Err: errors.New("shards are missing")}
 			}
 			return one(1), nil
-		},
+		}),
 		Append: func(context.Context, []ruler.Sample) error { return nil },
 	})
 	require.Empty(t, s.Evaluate(t.Context(), 1000))

@@ -30,7 +30,7 @@ type fleet struct {
 	files []rules.Source
 	// answers of queries, by expression.
 	answers map[string]func(at int64) (promql.Vector, error)
-	edit    func(*ruler.Options)
+	edit    func(*options)
 	forgets bool // Senders buffer nothing while all nodes are down.
 	behind  int  // number of last commands that a node has not applied when it starts
 
@@ -99,10 +99,9 @@ func (f *fleet) start(i int) {
 	if f.behind > 0 {
 		f.reread(n)
 	}
-	o := ruler.Options{
-		Log: n.log, Arrivals: func(_ context.Context, from, to int64) ([]arrival.Report, bool) { return f.arrivals(n, from, to), true },
-		Self: n.name, Ledger: n.ledger, Members: f.members, Query: f.query, Append: f.append,
-		Propose: func(ctx context.Context, c []byte) ([]byte, error) { return f.propose(ctx, n, c) },
+	none := ruler.QueryFunc(nil)
+	o := options{
+		Self: n.name, Ledger: n.ledger, Log: n.log, Append: f.append,
 		Notify: func(all []ruler.Notice) {
 			f.mu.Lock()
 			defer f.mu.Unlock()
@@ -110,12 +109,16 @@ func (f *fleet) start(i int) {
 				f.notices = append(f.notices, sent{one, n.name, time.Now()})
 			}
 		},
+		Query: f.query, QueryGlobal: none.QueryGlobal, Last: none.Last, HasLabel: none.HasLabel,
+		Members:  f.members,
+		Propose:  func(ctx context.Context, c []byte) ([]byte, error) { return f.propose(ctx, n, c) },
+		Arrivals: func(_ context.Context, from, to int64) ([]arrival.Report, bool) { return f.arrivals(n, from, to), true },
 	}
 	if f.edit != nil {
 		f.edit(&o)
 	}
 	var err error
-	n.Ruler, err = ruler.New(o, ruler.Settings{Files: f.files})
+	n.Ruler, err = ruler.New(o.build(), ruler.Settings{Files: f.files})
 	require.NoError(f.t, err)
 	ctx, stop := context.WithCancel(context.Background())
 	n.stop, n.done = stop, make(chan struct{})

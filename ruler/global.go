@@ -21,7 +21,7 @@ type GlobalQuery struct {
 	Local []string
 }
 
-// MissingRegionError is an error of Options.QueryGlobal: a region did not respond in time, or is waiting after an outage.
+// MissingRegionError is an error of Queries.QueryGlobal: a region did not respond in time, or is waiting after an outage.
 type MissingRegionError struct{ Err error }
 
 func (e *MissingRegionError) Error() string { return e.Err.Error() }
@@ -34,16 +34,13 @@ func missesRegion(err error) bool {
 	return ok
 }
 
-// queryFunc evaluates an expression at a time in Unix milliseconds.
-type queryFunc func(ctx context.Context, expr string, at int64) (promql.Vector, error)
-
 // queryOf returns the function that evaluates the expressions of a group, and the queries in its templates.
-func (r *Ruler) queryOf(g *rules.Group) queryFunc {
+func (r *Ruler) queryOf(g *rules.Group) QueryFunc {
 	if !g.Mode.IsGlobal() {
-		return r.opts.Query
+		return r.opts.Queries.Query
 	}
 	return func(ctx context.Context, expr string, at int64) (promql.Vector, error) {
-		return r.opts.QueryGlobal(ctx, expr, at, *r.GlobalQueryOf(g))
+		return r.opts.Queries.QueryGlobal(ctx, expr, at, *r.GlobalQueryOf(g))
 	}
 }
 

@@ -31,13 +31,13 @@ type world struct {
 	cut   atomic.Bool
 	delay atomic.Int64 // of the link, as a time.Duration
 	local sync.Map     // the last GlobalQuery.Local, by owner
-	more  func(*ruler.Options)
+	more  func(*options)
 }
 
 func newWorld(t *testing.T, nodes int) *world {
 	w := &world{fleet: newFleet(t, nodes)}
 	w.files = nil
-	w.edit = func(o *ruler.Options) {
+	w.edit = func(o *options) {
 		o.QueryGlobal = w.queryGlobal
 		o.User = func(owner string) (*scope.User, bool) {
 			return &scope.User{Name: owner, Scope: scope.New(labels.FromStrings("team", owner), nil)}, true
@@ -55,7 +55,7 @@ func (w *world) queryGlobal(ctx context.Context, expr string, at int64, q ruler.
 	case !strings.HasPrefix(expr, "remote"):
 		return w.query(ctx, expr, at)
 	case !sleepFor(ctx, time.Duration(w.delay.Load())):
-		return nil, &ruler.Passing{Err: ctx.Err()}
+		return nil, &ruler.TemporaryError{Err: ctx.Err()}
 	case !w.cut.Load():
 		return one(7), nil
 	case q.Partial:
@@ -147,7 +147,7 @@ func TestGlobalAlertsLinkToAllRegions(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		var links sync.Map
 		w := newWorld(t, 1)
-		w.more = func(o *ruler.Options) {
+		w.more = func(o *options) {
 			o.Notify = func(notices []ruler.Notice) {
 				for _, n := range notices {
 					links.Store(n.Expr, ruler.Link(n.Expr, "ID", n.AllRegions))
@@ -168,7 +168,7 @@ func TestGlobalAlertsLinkToAllRegions(t *testing.T) {
 func TestChainWaitsForItsInput(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1)
-		w.more = func(o *ruler.Options) { o.Concurrency = 1 }
+		w.more = func(o *options) { o.Concurrency = 1 }
 		w.add(rules.Global, groupOf("first", "5m", "{record: a, expr: remote}"), groupOf("second", "10s", "{alert: A, expr: a}"))
 		w.startAll()
 		time.Sleep(6 * time.Minute)
@@ -216,7 +216,7 @@ func TestPartialResponseFollowsWhatIsLeft(t *testing.T) {
 func TestSlowLinkDelaysNoLocalRule(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		w := newWorld(t, 2)
-		w.more = func(o *ruler.Options) { o.Concurrency = 1 }
+		w.more = func(o *options) { o.Concurrency = 1 }
 		w.answers["up"] = always(one(1))
 		w.add(rules.Partial, groupOf("slow", "10s", "{alert: Slow, expr: remote}", "{record: a, expr: remote}", "{record: b, expr: remote}"))
 		w.add(rules.Local, groupOf("local", "10s", "{record: here, expr: up}"))
@@ -288,7 +288,7 @@ func TestTakeoverWhileARegionIsMissing(t *testing.T) {
 		now := time.Now()
 		series := labels.FromStrings("__name__", "ALERTS_FOR_STATE", "alertname", "A", "instance", "a")
 		require.NoError(t, w.append(t.Context(), []ruler.Sample{{Labels: series, At: now.UnixMilli(), Value: float64(now.Add(-2 * time.Hour).Unix())}}))
-		w.more = func(o *ruler.Options) {
+		w.more = func(o *options) {
 			o.Last, o.Takeover = w.last, ruler.Takeover{At: now.UnixMilli(), Until: now.UnixMilli()}
 		}
 		w.cut.Store(true)
@@ -307,7 +307,7 @@ func TestStaleMarkersOfGlobalRulesAfterAFailover(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		end := time.Now().Add(time.Minute)
-		w.more = func(o *ruler.Options) {
+		w.more = func(o *options) {
 			o.QueryGlobal = func(_ context.Context, _ string, at int64, _ ruler.GlobalQuery) (promql.Vector, error) {
 				if at > end.Add(-arrives).UnixMilli() {
 					return nil, nil
@@ -452,7 +452,7 @@ func TestWarningAboutTheRegionLabel(t *testing.T) {
 				stored.Store(key, true)
 			}
 		}
-		w.more = func(o *ruler.Options) {
+		w.more = func(o *options) {
 			o.Logger = slog.New(slog.NewTextHandler(logged, nil))
 			o.HasLabel = func(_ context.Context, metric, label string) (bool, error) {
 				_, ok := stored.Load(metric + " " + label)

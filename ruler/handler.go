@@ -115,7 +115,7 @@ func refuse(w http.ResponseWriter, req *http.Request, err error) {
 	status := http.StatusServiceUnavailable
 	var (
 		invalid *InvalidError
-		busy    *Passing
+		busy    *TemporaryError
 	)
 	switch {
 	case errors.As(err, &invalid):

@@ -11,7 +11,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/ruler"
-	"github.com/barograph-db/barograph/ruler/alert"
 	"github.com/barograph-db/barograph/ruler/assign"
 	"github.com/barograph-db/barograph/ruler/ledger"
 	"github.com/barograph-db/barograph/ruler/rules"
@@ -43,9 +42,9 @@ rules:
 	const size = 400_000
 	left := room(size)
 	s := ruler.NewStandalone(g, labels.EmptyLabels(), ruler.Options{
-		Query:  func(context.Context, string, int64) (promql.Vector, error) { return one(1), nil },
-		Append: func(context.Context, []ruler.Sample) error { return nil },
-		Memory: func(context.Context, bool) alert.Account { return &left },
+		Queries: ruler.QueryFunc(func(context.Context, string, int64) (promql.Vector, error) { return one(1), nil }),
+		Append:  func(context.Context, []ruler.Sample) error { return nil },
+		Limits:  limits{alerts: &left},
 	})
 	var failed []string
 	for _, e := range s.Evaluate(t.Context(), 1000) {
@@ -73,13 +72,14 @@ func (exprLimit) CheckExpr(expr string) error {
 
 func TestMirroredGroupsHaveTheLimitsOfQueries(t *testing.T) {
 	state := ledger.New()
-	r, err := ruler.New(ruler.Options{
+	o := options{
 		Self: "n1", Ledger: state, Members: func() []assign.Member { return nil }, Notify: func([]ruler.Notice) {},
 		Propose: func(_ context.Context, command []byte) ([]byte, error) { return state.Apply(command), nil },
 		Query:   func(context.Context, string, int64) (promql.Vector, error) { return nil, nil },
 		Append:  func(context.Context, []ruler.Sample) error { return nil },
-		Account: func(context.Context) (rules.Account, func()) { return exprLimit{}, func() {} },
-	}, ruler.Settings{})
+		Limits:  limits{uploads: exprLimit{}},
+	}
+	r, err := ruler.New(o.build(), ruler.Settings{})
 	require.NoError(t, err)
 	var all []ledger.Source
 	for _, name := range []string{"costly", "cheap"} {

@@ -42,7 +42,7 @@ func (r *Ruler) absentNodes() *sync.Map {
 }
 
 func (r *Ruler) knowsLeader() bool {
-	return slices.ContainsFunc(r.opts.Members(), func(m assign.Member) bool { return m.Leading })
+	return slices.ContainsFunc(r.opts.Cluster.Members(), func(m assign.Member) bool { return m.Leading })
 }
 
 // hasCaughtUp reports whether the ledger has all that was committed before this node started.

@@ -181,7 +181,7 @@ func TestFilesThatRemoveGroups(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				f := &fileFleet{fleet: newFleet(t, len(tc.files), alerting), published: map[string]*rollout.Set{}}
 				f.answers["down"] = always(one(1))
-				f.edit = func(o *ruler.Options) { o.Rollout = fileGossip{f, o.Self} }
+				f.edit = func(o *options) { o.Rollout = fileGossip{f, o.Self} }
 				for node, names := range tc.files {
 					f.restartWith(node, names)
 				}

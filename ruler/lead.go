@@ -45,7 +45,7 @@ func (r *Ruler) lead(ctx context.Context) {
 	defer tick.Stop()
 	for {
 		view, _ := r.opts.Ledger.View()
-		members := r.opts.Members()
+		members := r.opts.Cluster.Members()
 		if r.leads() {
 			if w == nil {
 				w = &watch{seen: map[rules.Key]progress{}, moved: map[string]time.Time{}, evened: r.opts.Clock.Now()}
@@ -83,7 +83,7 @@ func (w *watch) stalls(r *Ruler, view *ledger.View, members []assign.Member) []a
 			w.seen[g.Key] = p
 			w.moved[g.Node] = now
 		}
-		p, most := r.parse(g), r.opts.Patience+stalled
+		p, most := r.parse(g), r.opts.RetryTimeout+stalled
 		if g.Mode.IsGlobal() { // Another node would wait just as long for a slow region, both in recall and in the evaluation.
 			most += 2 * r.opts.Timeout
 		}

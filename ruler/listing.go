@@ -20,14 +20,11 @@ const sendTimeout = time.Minute
 // reserveLargest takes the memory for sending groups, which are encoded one at a time. The caller must call release, also after
 // an error.
 func (r *Ruler) reserveLargest(ctx context.Context, groups []*ledger.Group) (release func(), err error) {
-	if r.opts.Account == nil {
-		return func() {}, nil
-	}
 	largest := int64(0)
 	for _, g := range groups {
 		largest = max(largest, rules.ParsedBytes([]byte(g.YAML)))
 	}
-	account, release := r.opts.Account(ctx)
+	account, release := r.opts.Limits.UploadAccount(ctx)
 	if err = account.Take(largest); err != nil && !isTemporary(err) {
 		err = &InvalidError{err}
 	}

@@ -30,7 +30,7 @@ func TestLogOfARestart(t *testing.T) {
 		s := newSender(f)
 		f.answers["always"] = always(one(1))
 		var log bytes.Buffer
-		f.edit = func(o *ruler.Options) { o.Logger = slog.New(slog.NewTextHandler(&log, nil)) }
+		f.edit = func(o *options) { o.Logger = slog.New(slog.NewTextHandler(&log, nil)) }
 		f.startAll()
 		s.run(0, 2*time.Minute, 1000)
 		f.kill(0)
@@ -49,9 +49,9 @@ func TestLogOfAFailedRuleHasItsTime(t *testing.T) {
 	require.NoError(t, err)
 	var log bytes.Buffer
 	s := ruler.NewStandalone(g, labels.EmptyLabels(), ruler.Options{
-		Logger: slog.New(slog.NewTextHandler(&log, nil)),
-		Query:  func(context.Context, string, int64) (promql.Vector, error) { return nil, errors.New("many-to-many") },
-		Append: func(context.Context, []ruler.Sample) error { return nil },
+		Logger:  slog.New(slog.NewTextHandler(&log, nil)),
+		Queries: ruler.QueryFunc(func(context.Context, string, int64) (promql.Vector, error) { return nil, errors.New("many-to-many") }),
+		Append:  func(context.Context, []ruler.Sample) error { return nil },
 	})
 	at := time.Date(2026, 3, 1, 3, 0, 0, 0, time.UTC)
 	require.Len(t, s.Evaluate(t.Context(), at.UnixMilli()), 1)

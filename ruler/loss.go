@@ -50,5 +50,5 @@ func (e *evaluation) holdsForLoss(ctx context.Context, r *rules.Rule) bool {
 
 	// Whether another region has announced its loss is not known here.
 	isRemote := slices.ContainsFunc(lost.Missing, func(m coverage.Missing) bool { return m.Region != "" })
-	return isRemote || e.opts.LossAnnounced == nil || !e.opts.LossAnnounced()
+	return isRemote || !e.opts.Cluster.LossAnnounced()
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/prometheus/prometheus/promql"
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/ruler"
 	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
@@ -38,7 +37,7 @@ func TestAlertsAreHeldAfterALoss(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				loss := time.Now().Add(2 * time.Minute)
 				f := newFleet(t, 2, lossRules)
-				f.edit = func(o *ruler.Options) {
+				f.edit = func(o *options) {
 					o.LossAnnounced = func() bool { return time.Since(loss) >= c.announced }
 					o.Query = func(ctx context.Context, expr string, at int64) (promql.Vector, error) {
 						isLost := !time.Now().Before(loss)

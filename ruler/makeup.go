@@ -27,7 +27,7 @@ const fillCheckInterval = 15 * time.Second
 
 // makeUpUntil makes up for each fill that ends before the next current evaluation is due. It returns shortly before that.
 func (u *runner) makeUpUntil(ctx context.Context, due time.Time) {
-	if u.opts.OtherSite == nil || !records(u.group) {
+	if !u.opts.Sites.Paired() || !records(u.group) {
 		return
 	}
 	for {
@@ -43,7 +43,7 @@ func (u *runner) makeUpUntil(ctx context.Context, due time.Time) {
 
 // makeUp evaluates recording rules for the time in which samples were missing. It waits for inputs only until due.
 func (u *runner) makeUp(ctx context.Context, due time.Time) {
-	other := u.opts.OtherSite()
+	other := u.opts.Sites.OtherSite()
 	if other.History != nil || len(other.unfilled(u.outages())) > 0 {
 		return
 	}

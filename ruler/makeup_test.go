@@ -25,7 +25,7 @@ const circularGroups = `
 func skipAndFill(f *fleet) series.Span {
 	var other atomic.Pointer[ruler.OtherSite]
 	other.Store(&ruler.OtherSite{Notifies: true, Covers: true})
-	f.edit = func(o *ruler.Options) {
+	f.edit = func(o *options) {
 		o.Last, o.OtherSite = f.last, func() ruler.OtherSite { return *other.Load() }
 	}
 	f.startAll()

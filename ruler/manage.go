@@ -105,11 +105,9 @@ func (r *Ruler) validate(ctx context.Context, namespace string, text []byte, opt
 	if err := checkNamespace(namespace); err != nil {
 		return group, release, err
 	}
-	if r.opts.Account != nil {
-		opts.Account, release = r.opts.Account(ctx)
-	}
+	opts.Account, release = r.opts.Limits.UploadAccount(ctx)
 	group, err = rules.Single(text, opts)
-	if _, passing := errors.AsType[*Passing](err); err != nil && !passing {
+	if _, temporary := errors.AsType[*TemporaryError](err); err != nil && !temporary {
 		err = &InvalidError{err}
 	}
 	return group, release, err

@@ -64,7 +64,7 @@ func TestStatusOfUnreadable(t *testing.T) {
 func TestRuleAPIWithoutQuorum(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		f := newFleet(t, 1)
-		f.edit = func(o *ruler.Options) {
+		f.edit = func(o *options) {
 			o.Propose = func(ctx context.Context, _ []byte) ([]byte, error) {
 				<-ctx.Done()
 				return nil, ctx.Err()
@@ -120,7 +120,7 @@ func TestCarry(t *testing.T) {
 		view, _ := before.View()
 		f := newFleet(t, 1)
 		var trials atomic.Int32
-		f.edit = func(o *ruler.Options) {
+		f.edit = func(o *options) {
 			propose := o.Propose
 			o.Propose = func(ctx context.Context, c []byte) ([]byte, error) {
 				if trials.Add(1) < 4 {

@@ -128,7 +128,7 @@ func TestMarkersOfFormerRules(t *testing.T) {
 		f.answers["count"] = always(one1)
 		var full atomic.Bool
 		var refused atomic.Int64
-		f.edit = func(o *ruler.Options) {
+		f.edit = func(o *options) {
 			o.Append = func(ctx context.Context, samples []ruler.Sample) error {
 				if full.Load() {
 					refused.Add(1)

@@ -9,7 +9,6 @@ import (
 	"github.com/prometheus/prometheus/promql"
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/ruler"
 	"github.com/barograph-db/barograph/ruler/arrival"
 	"github.com/barograph-db/barograph/ruler/rules"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
@@ -33,7 +32,7 @@ func TestRenamedInAnOutage(t *testing.T) {
 					return one1, nil
 				}
 				var slow atomic.Bool
-				f.edit = func(o *ruler.Options) {
+				f.edit = func(o *options) {
 					arrivals := o.Arrivals
 					o.Arrivals = func(ctx context.Context, from, to int64) ([]arrival.Report, bool) {
 						others, all := arrivals(ctx, from, to)

@@ -5,7 +5,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/ruler"
 	"github.com/barograph-db/barograph/ruler/ledger"
 	"github.com/barograph-db/barograph/ruler/rules"
 	"github.com/barograph-db/barograph/storage/scope"
@@ -16,7 +15,7 @@ func TestNamespacesWithSlashes(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		const alloy, group = "alloy/shop/api/0b1c2d3e", "{name: g, rules: [{record: a, expr: b}]}"
 		f := newFleet(t, 1)
-		f.edit = func(o *ruler.Options) {
+		f.edit = func(o *options) {
 			o.User = func(owner string) (*scope.User, bool) { return &scope.User{Name: owner}, true }
 		}
 		f.start(0)

@@ -35,12 +35,12 @@ func TestRulesWhileShardsHaveNoQuorum(t *testing.T) {
 				s.answers["x > 80"] = oneIf(&vanished, false)
 				s.answers["absent(x)"] = oneIf(&vanished, true)
 				s.answers["local > 0"] = oneIf(&broken, true)
-				s.edit = func(o *ruler.Options) {
+				s.edit = func(o *options) {
 					o.GraceIsLimit = capped
 					o.Writable = func() bool { return !down.Load() }
 					o.Append = func(ctx context.Context, samples []ruler.Sample) error {
 						if down.Load() {
-							return &ruler.Passing{Err: errors.New("no quorum")}
+							return &ruler.TemporaryError{Err: errors.New("no quorum")}
 						}
 						return s.append(ctx, samples)
 					}

@@ -41,70 +41,89 @@ type Notice struct {
 	AllRegions   bool
 }
 
-// Options of a Ruler. Self, Query, Append, Ledger, Propose, Members and Notify have no default.
-type Options struct {
-	// Self is this node's name among Members.
-	Self string
-	// Query evaluates an expression at a time in Unix milliseconds. It must return an error if the result would be
-	// incomplete.
-	Query func(ctx context.Context, expr string, at int64) (promql.Vector, error)
+// Queries reads samples for rules. Times are in Unix milliseconds. If the group has an owner, the context has that user, and each
+// method must enforce its scope.
+type Queries interface {
+	// Query evaluates an expression in this cluster. It must return an error if the result would be incomplete.
+	Query(ctx context.Context, expr string, at int64) (promql.Vector, error)
 	// QueryGlobal is Query for global groups: it reads all regions. Its error is a MissingRegionError if the result would lack
-	// one that it must have. By default all global rules fail.
-	QueryGlobal func(ctx context.Context, expr string, at int64, q GlobalQuery) (promql.Vector, error)
-	// HasLabel reports whether a recent series of a metric has a label; the metric "" stands for all. If it is nil, rules get
-	// no warning about the region label.
-	HasLabel func(ctx context.Context, metric, label string) (bool, error)
-	// Last returns the last sample from mint to maxt of each series that has these labels, even if it is a stale marker. If
-	// it is nil, alerts do not continue from imported samples, and a new rule does not end the series of the one that it
-	// replaces. A Takeover requires it.
-	Last func(ctx context.Context, with labels.Labels, mint, maxt int64) ([]Sample, error)
-	// Append writes samples. It returns an error if any of them is rejected.
-	Append func(ctx context.Context, samples []Sample) error
-	// Account opens an account for the upload of a group, until release is called. Its temporary errors are of type Passing.
-	// By default there are no limits.
-	Account func(ctx context.Context) (_ rules.Account, release func())
-	// Memory opens the account for the labels and annotations of one evaluation, or of a backtest, of the user in ctx. Its
-	// temporary errors are of type Passing. By default there is no limit.
-	Memory func(ctx context.Context, backtest bool) alert.Account
-	// MarkCheap returns the context for the queries and the memory of a group whose last evaluation was cheap. It may be nil.
-	MarkCheap func(context.Context) context.Context
-	// Uploaded is called with the name of a valid group that a client has sent, before it is stored. It may be nil.
-	Uploaded func(ctx context.Context, name string)
-	// User returns the current user of a group's owner, or false if there is none that may run rules. The functions above get
-	// it in their context, and must enforce its scope. By default all groups with an owner are paused.
-	User func(owner string) (*scope.User, bool)
-	// Ledger is the state that Propose changes.
-	Ledger *ledger.State
+	// one that it must have.
+	QueryGlobal(ctx context.Context, expr string, at int64, q GlobalQuery) (promql.Vector, error)
+	// Last returns the last sample from mint to maxt of each series that has these labels, even if it is a stale marker.
+	Last(ctx context.Context, with labels.Labels, mint, maxt int64) ([]Sample, error)
+	// HasLabel reports whether a recent series of a metric has a label. The metric "" stands for all metrics.
+	HasLabel(ctx context.Context, metric, label string) (bool, error)
+}
+
+// Limits makes rules share the node's memory and query slots with other requests. The accounts belong to the user in the context,
+// and their temporary errors are of type TemporaryError.
+type Limits interface {
+	// UploadAccount opens an account for the upload of a group, until release is called.
+	UploadAccount(ctx context.Context) (_ rules.Account, release func())
+	// AlertAccount opens the account for the labels and annotations of one evaluation or backtest.
+	AlertAccount(ctx context.Context, backtest bool) alert.Account
+	// MarkCheap returns the context for the queries and the memory of a group whose last evaluation was cheap.
+	MarkCheap(ctx context.Context) context.Context
+}
+
+// Cluster connects a Ruler to the other nodes. A standalone node is a cluster of one.
+type Cluster interface {
+	// Members returns the nodes of the cluster.
+	Members() []assign.Member
 	// Propose applies a command to the ledgers of all nodes through Raft, and returns its result. After an error the command
 	// may still be committed.
-	Propose func(ctx context.Context, command []byte) (result []byte, err error)
-	// Members returns the nodes of the cluster.
-	Members func() []assign.Member
+	Propose(ctx context.Context, command []byte) (result []byte, err error)
+	// Arrivals returns the other nodes' reports about samples with timestamps in (from, to], and whether all nodes have responded.
+	Arrivals(ctx context.Context, from, to int64) (others []arrival.Report, all bool)
+	// LossAnnounced reports whether a notification has been sent about the samples that this cluster has lost.
+	LossAnnounced() bool
+}
+
+// Sites reports on other clusters that evaluate the same rules, or used to.
+type Sites interface {
+	// Paired reports whether this cluster is one of two active sites. The result must not change.
+	Paired() bool
+	// OtherSite returns the state of the other active site. It is called only if this cluster is paired.
+	OtherSite() OtherSite
+	// MergedUntil returns when the last former primary resigned whose samples have been merged, in Unix milliseconds, or 0 if there
+	// is none.
+	MergedUntil() int64
+}
+
+// Options of a Ruler. Self, Queries, Append, Ledger, Cluster and Notify have no default.
+type Options struct {
+	// Self is this node's name among the members of the cluster.
+	Self string
+
+	// Queries evaluates the expressions of rules, and reads their earlier results.
+	Queries Queries
+	// Append writes samples, within the scope of the user in ctx. It returns an error if any of them is rejected.
+	Append func(ctx context.Context, samples []Sample) error
 	// Notify queues alerts for the Alertmanagers. It must not block.
 	Notify func([]Notice)
+	// Limits is applied to evaluations, backtests and uploads. By default there are no limits.
+	Limits Limits
 
-	// Rollout is nil on a single node, whose files always take effect.
-	Rollout Rollout
+	// User returns the current user of a group's owner, or false if there is none that may run rules. By default all groups with an
+	// owner are paused.
+	User func(owner string) (*scope.User, bool)
+	// Uploaded is called with the name of a valid group that a client has sent, before it is stored. It may be nil.
+	Uploaded func(ctx context.Context, name string)
 
+	// Cluster reaches the other nodes, and Ledger is the state that its proposals change.
+	Cluster Cluster
+	Ledger  *ledger.State
 	// Log records the samples that arrive at this node; nil if none do.
 	Log *arrival.Log
-	// Arrivals returns the other nodes' reports about samples with timestamps in (from, to], and whether all nodes have
-	// answered. It is nil on a single node.
-	Arrivals func(ctx context.Context, from, to int64) (others []arrival.Report, all bool)
+	// Rollout is nil on a single node, whose files always take effect.
+	Rollout Rollout
 	// Writable reports whether all shards have enough working replicas for a write. It is nil on a single node.
 	Writable func() bool
 
+	// Sites reports on other sites. By default there are none.
+	Sites Sites
 	// Takeover is set if this cluster has taken over from another one, whose alerts it continues.
 	Takeover Takeover
-	// MergedUntil returns when the last former primary resigned whose samples have been merged, in Unix milliseconds, or 0 if there
-	// is none. It may be nil.
-	MergedUntil func() int64
-
-	// LossAnnounced reports whether somebody has been told of the samples that this cluster has lost. It may be nil.
-	LossAnnounced func() bool
-
-	// OtherSite is nil unless this cluster is one of two active sites.
-	OtherSite func() OtherSite
 
 	// ExternalURL is available in templates.
 	ExternalURL *url.URL
@@ -119,8 +138,8 @@ type Options struct {
 	GraceIsLimit bool
 	// Timeout of a rule's evaluation; default 2 minutes, as for queries.
 	Timeout time.Duration
-	// Patience is how long temporary errors of an evaluation are retried; default 1 minute.
-	Patience time.Duration
+	// RetryTimeout is how long temporary errors of an evaluation are retried; default 1 minute.
+	RetryTimeout time.Duration
 	// Concurrency is the number of local groups evaluated concurrently, and separately that of global ones; default 16.
 	Concurrency int
 	// MaxAlerts limits the result of an alerting rule, in addition to the limit of its group; default 100,000.
@@ -137,13 +156,13 @@ type Options struct {
 	Clock *wallclock.Clock
 }
 
-// Passing is a temporary error of Query or Append: the operation is retried.
-type Passing struct{ Err error }
+// TemporaryError is an error of a query, a write or an account after which the operation is retried.
+type TemporaryError struct{ Err error }
 
-func (e *Passing) Error() string { return e.Err.Error() }
+func (e *TemporaryError) Error() string { return e.Err.Error() }
 
 // Unwrap returns the cause.
-func (e *Passing) Unwrap() error { return e.Err }
+func (e *TemporaryError) Unwrap() error { return e.Err }
 
 // EnsureDefaults replaces zero values.
 func (o *Options) EnsureDefaults() {
@@ -155,7 +174,7 @@ func (o *Options) EnsureDefaults() {
 		{&o.CatchUp, time.Hour},
 		{&o.Grace, 5 * time.Minute},
 		{&o.Timeout, 2 * time.Minute},
-		{&o.Patience, time.Minute},
+		{&o.RetryTimeout, time.Minute},
 	} {
 		if *d.v == 0 {
 			*d.v = d.def
@@ -164,13 +183,11 @@ func (o *Options) EnsureDefaults() {
 	if o.Log == nil {
 		o.Log = arrival.NewLog(o.Clock.Now().UnixMilli(), 2*o.Grace, o.CatchUp)
 	}
-	if o.QueryGlobal == nil {
-		o.QueryGlobal = func(context.Context, string, int64, GlobalQuery) (promql.Vector, error) {
-			return nil, errors.New("global rules are not supported")
-		}
+	if o.Limits == nil {
+		o.Limits = noLimits{}
 	}
-	if o.Memory == nil {
-		o.Memory = func(context.Context, bool) alert.Account { return nil }
+	if o.Sites == nil {
+		o.Sites = singleSite{}
 	}
 	if o.User == nil {
 		o.User = func(string) (*scope.User, bool) { return nil, false }
@@ -195,14 +212,30 @@ func (o *Options) EnsureDefaults() {
 	}
 }
 
+// noLimits is the default of Options.Limits, and its own account for uploads.
+type noLimits struct{}
+
+func (l noLimits) UploadAccount(context.Context) (rules.Account, func()) { return l, func() {} }
+func (noLimits) AlertAccount(context.Context, bool) alert.Account        { return nil }
+func (noLimits) MarkCheap(ctx context.Context) context.Context           { return ctx }
+func (noLimits) Take(int64) error                                        { return nil }
+func (noLimits) CheckExpr(string) error                                  { return nil }
+
+// singleSite is the default of Options.Sites.
+type singleSite struct{}
+
+func (singleSite) Paired() bool         { return false }
+func (singleSite) OtherSite() OtherSite { return OtherSite{} }
+func (singleSite) MergedUntil() int64   { return 0 }
+
 // Validate returns an error for invalid options.
 func (o *Options) Validate() error {
 	switch {
 	case o.Self == "":
 		return errors.New("the node has no name")
-	case o.Query == nil || o.Append == nil || o.Propose == nil || o.Members == nil || o.Notify == nil || o.Ledger == nil:
+	case o.Queries == nil || o.Append == nil || o.Cluster == nil || o.Notify == nil || o.Ledger == nil:
 		return errors.New("a required function is missing")
-	case o.Resend < 0 || o.CatchUp < 0 || o.Grace < 0 || o.Timeout < 0 || o.Patience < 0:
+	case o.Resend < 0 || o.CatchUp < 0 || o.Grace < 0 || o.Timeout < 0 || o.RetryTimeout < 0:
 		return errors.New("times must not be negative")
 	case o.Concurrency < 1 || o.MaxAlerts < 1 || o.MaxRecordedBytes < 1:
 		return errors.New("limits must be positive")

@@ -50,10 +50,10 @@ type OtherSite struct {
 
 // otherSite returns the zero value unless this is an active site.
 func (r *Ruler) otherSite() OtherSite {
-	if r.opts.OtherSite == nil {
+	if !r.opts.Sites.Paired() {
 		return OtherSite{}
 	}
-	return r.opts.OtherSite()
+	return r.opts.Sites.OtherSite()
 }
 
 // breaksSeries reports whether an outage is too long for the lookback of queries to bridge it.
@@ -113,7 +113,7 @@ func (u *runner) leaveToOtherSite(c *ruleCoverage, outages []ledger.Outage) {
 		}
 	}
 
-	other := u.opts.OtherSite()
+	other := u.opts.Sites.OtherSite()
 	c.missing, c.otherLacksUntil = other.missing(outages), other.LacksUntil
 	if len(c.missing) > 0 {
 		u.lacked = time.Now()
@@ -212,7 +212,7 @@ func unconfirmed(a *alert.Alert, outages []ledger.Outage) bool {
 
 // seen returns Alerting.Seen.
 func (r *Ruler) seen(g *ledger.Group, interval time.Duration, rule *Alerting) (seen []*alert.Alert) {
-	if r.opts.OtherSite == nil || rule.Undecided || g.Paused {
+	if !r.opts.Sites.Paired() || rule.Undecided || g.Paused {
 		return nil
 	}
 

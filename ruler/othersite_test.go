@@ -46,7 +46,7 @@ func returnAfter(t *testing.T, outage time.Duration, covered bool) *activeSite {
 	t.Helper()
 	s := &activeSite{fleet: newFleet(t, 1, activeRules)}
 	s.other.Store(&ruler.OtherSite{Notifies: covered, Covers: covered})
-	s.edit = func(o *ruler.Options) {
+	s.edit = func(o *options) {
 		o.Last, o.OtherSite = s.last, func() ruler.OtherSite { return *s.other.Load() }
 	}
 

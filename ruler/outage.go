@@ -98,13 +98,10 @@ func (r *Ruler) arrivals(ctx context.Context, o *ledger.Outage) (_ arrival.Repor
 	if o == nil {
 		o = &ledger.Outage{}
 	}
-	report, all := r.opts.Log.Report(r.opts.Clock.Now().UnixMilli(), o.Begin, o.End), true
-	if r.opts.Arrivals != nil {
-		var others []arrival.Report
-		others, all = r.opts.Arrivals(ctx, o.Begin, o.End)
-		for _, other := range others {
-			report = report.Merge(other)
-		}
+	report := r.opts.Log.Report(r.opts.Clock.Now().UnixMilli(), o.Begin, o.End)
+	others, all := r.opts.Cluster.Arrivals(ctx, o.Begin, o.End)
+	for _, other := range others {
+		report = report.Merge(other)
 	}
 	return report, all
 }
@@ -347,7 +344,7 @@ func (u *runner) coverage(at int64) ruleCoverage {
 	outages := u.outages()
 	s := coverageAt(outages, at-u.group.QueryOffset.Milliseconds(), u.opts.Grace, view.Alive.Quiet)
 	s.holdBefore = max(s.holdBefore, u.unwritable.holdBefore(at, u.opts.Grace))
-	if u.opts.OtherSite != nil {
+	if u.opts.Sites.Paired() {
 		u.leaveToOtherSite(&s, outages)
 	}
 	return s

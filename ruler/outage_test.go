@@ -13,7 +13,6 @@ import (
 	"github.com/prometheus/prometheus/promql"
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/ruler"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
@@ -217,7 +216,7 @@ func TestLostQuorumIsNoOutage(t *testing.T) {
 			return nil, nil
 		}
 		var lost atomic.Bool
-		f.edit = func(o *ruler.Options) {
+		f.edit = func(o *options) {
 			propose := o.Propose
 			o.Propose = func(ctx context.Context, c []byte) ([]byte, error) {
 				if lost.Load() {

@@ -7,7 +7,6 @@ import (
 	"github.com/prometheus/prometheus/promql"
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/ruler"
 	"github.com/barograph-db/barograph/ruler/rules"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
@@ -28,7 +27,7 @@ func TestGroupThatIgnoresItsTimeoutIsOverdue(t *testing.T) {
 			<-release
 			return nil, nil
 		}
-		f.edit = func(o *ruler.Options) { o.Timeout, o.Concurrency = timeout, 4 }
+		f.edit = func(o *options) { o.Timeout, o.Concurrency = timeout, 4 }
 		f.startAll()
 
 		<-began

@@ -36,7 +36,7 @@ func newTeams(t *testing.T, nodes int) *teams {
 	f.setUser("a", labels.FromStrings("team", "a"))
 	f.setUser("b", labels.FromStrings("team", "b"))
 	f.answers["vector(1)"] = always(promql.Vector{{F: 1}})
-	f.edit = func(o *ruler.Options) {
+	f.edit = func(o *options) {
 		o.User = func(owner string) (*scope.User, bool) {
 			u, _ := f.users.Load(owner)
 			user, ok := u.(*scope.User)

@@ -18,9 +18,9 @@ func (e *evaluation) contain(ctx context.Context, r *rules.Rule, step func(conte
 	return step(ctx)
 }
 
-// last calls Options.Last, and returns a panic as an error.
+// last calls Queries.Last, and returns a panic as an error.
 func (r *Ruler) last(ctx context.Context, with labels.Labels, mint, maxt int64) (_ []Sample, err error) {
 	ctx = panics.LogTo(ctx, r.opts.Logger, "series", with)
 	defer panics.Recover(ctx, &err)
-	return r.opts.Last(ctx, with, mint, maxt)
+	return r.opts.Queries.Last(ctx, with, mint, maxt)
 }

@@ -24,8 +24,8 @@ func TestPanicInARuleIsLoggedOnceAndNotRetried(t *testing.T) {
 	require.NoError(t, err)
 	var log strings.Builder
 	s := ruler.NewStandalone(g, labels.EmptyLabels(), ruler.Options{
-		Query:  func(context.Context, string, int64) (promql.Vector, error) { panic(injectedPanic) },
-		Logger: slog.New(slog.NewTextHandler(&log, nil)),
+		Queries: ruler.QueryFunc(func(context.Context, string, int64) (promql.Vector, error) { panic(injectedPanic) }),
+		Logger:  slog.New(slog.NewTextHandler(&log, nil)),
 	})
 
 	failed := s.Evaluate(t.Context(), 0)
@@ -41,7 +41,7 @@ func TestPanicFailsOnlyItsRule(t *testing.T) {
 		f := newFleet(t, 2, "- {name: g, interval: 5s, rules: [{record: broken, expr: bug}, {record: fine, expr: always}]}\n")
 		f.answers["bug"] = func(int64) (promql.Vector, error) { panic(injectedPanic) }
 		f.answers["always"] = always(one(1))
-		f.edit = func(o *ruler.Options) {
+		f.edit = func(o *options) {
 			o.Last = func(context.Context, labels.Labels, int64, int64) ([]ruler.Sample, error) { panic(injectedPanic) }
 		}
 		f.startAll()

@@ -122,7 +122,7 @@ func (r *Ruler) change(ctx context.Context, c *ledger.Command) (*ledger.Result, 
 	if len(command) > MaxCommand {
 		return nil, &ledger.RefusedError{Text: fmt.Sprintf("the change takes %d bytes; the limit is %d", len(command), MaxCommand)}
 	}
-	data, err := r.opts.Propose(ctx, command)
+	data, err := r.opts.Cluster.Propose(ctx, command)
 	if err != nil {
 		return nil, err
 	}

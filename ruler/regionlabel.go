@@ -38,7 +38,7 @@ func regionLabelWarning(label string) string {
 // checkRegionLabel adds the warnings to the reports of a local group.
 func (u *runner) checkRegionLabel(ctx context.Context, e *evaluation) {
 	c := &u.labelCheck
-	if u.group.Mode.IsGlobal() || u.opts.HasLabel == nil || c.label == "" || e.out.Paused {
+	if u.group.Mode.IsGlobal() || c.label == "" || e.out.Paused {
 		return
 	}
 	if now := time.Now(); now.After(c.next) {
@@ -86,13 +86,13 @@ func (u *runner) findUnlabelled(ctx context.Context) error {
 // present, or if they come and go with alerts.
 func (r *Ruler) lacksLabel(ctx context.Context, metric, label string) (bool, error) {
 	if metric != "" && metric != alert.SeriesName && metric != alert.ForSeriesName {
-		if has, err := r.opts.HasLabel(ctx, metric, label); has || err != nil {
+		if has, err := r.opts.Queries.HasLabel(ctx, metric, label); has || err != nil {
 			return false, err
 		}
-		if exists, err := r.opts.HasLabel(ctx, metric, model.MetricNameLabel); exists || err != nil {
+		if exists, err := r.opts.Queries.HasLabel(ctx, metric, model.MetricNameLabel); exists || err != nil {
 			return exists, err
 		}
 	}
-	has, err := r.opts.HasLabel(ctx, "", label)
+	has, err := r.opts.Queries.HasLabel(ctx, "", label)
 	return !has, err
 }

@@ -80,7 +80,7 @@ func (r *Ruler) endSeries(ctx context.Context) {
 }
 
 func (r *Ruler) leads() bool {
-	return slices.ContainsFunc(r.opts.Members(), func(m assign.Member) bool { return m.ID == r.opts.Self && m.Leading })
+	return slices.ContainsFunc(r.opts.Cluster.Members(), func(m assign.Member) bool { return m.ID == r.opts.Self && m.Leading })
 }
 
 // output selects the series that a rule writes: those of a metric, or those of an alert, in the scope of an owner.
@@ -210,7 +210,7 @@ func (r *Ruler) markEnded(ctx context.Context, g *rules.Group, at int64, what se
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.opts.Timeout)
 	defer cancel()
-	found, err := r.opts.Query(ctx, fmt.Sprintf("timestamp(%s)", what), until)
+	found, err := r.opts.Queries.Query(ctx, fmt.Sprintf("timestamp(%s)", what), until)
 	if err != nil {
 		return false, err
 	}
@@ -227,7 +227,7 @@ func (r *Ruler) markEnded(ctx context.Context, g *rules.Group, at int64, what se
 	var markers []Sample
 	for t, series := range last {
 		now := r.opts.Clock.Now().UnixMilli()
-		newer, err := r.opts.Query(ctx, fmt.Sprintf("count_over_time(%s[%dms])", what, now-t-1), now)
+		newer, err := r.opts.Queries.Query(ctx, fmt.Sprintf("count_over_time(%s[%dms])", what, now-t-1), now)
 		if err != nil {
 			return false, err
 		}

@@ -89,7 +89,7 @@ func (r *Ruler) addedOutputs(view *ledger.View, g *ledger.Group, read *rules.Gro
 
 // replacements returns the outputs in which new rules of the group replace removed ones.
 func (u *runner) replacements() map[output]*replacement {
-	if len(u.added) == 0 || u.opts.Last == nil {
+	if len(u.added) == 0 {
 		return nil
 	}
 

@@ -29,7 +29,7 @@ func assetFleet(t *testing.T, groups ...string) *fleet {
 	f := newFleet(t, 3)
 	f.files = []rules.Source{f.file("r.yml", groups...)}
 	f.answers["count"] = always(one1)
-	f.edit = func(o *ruler.Options) { o.Last = f.last }
+	f.edit = func(o *options) { o.Last = f.last }
 	f.startAll()
 	time.Sleep(70 * time.Second)
 	return f
@@ -121,7 +121,7 @@ func statusFleet(t *testing.T, group string, written func([]ruler.Sample)) *flee
 	for _, status := range []string{"new", "tested"} {
 		f.answers[status] = always(promql.Vector{{Metric: labels.FromStrings("status", status), F: 1}})
 	}
-	f.edit = func(o *ruler.Options) {
+	f.edit = func(o *options) {
 		o.Last = f.last
 		o.Append = func(ctx context.Context, samples []ruler.Sample) error {
 			defer written(samples)
@@ -261,7 +261,7 @@ func TestReadersOfRulesWithNewLabels(t *testing.T) {
 	}
 	bubble.Test(t, func(t *testing.T) {
 		f := newFleet(t, 1, group("new"))
-		f.edit = func(o *ruler.Options) { o.Last = f.last }
+		f.edit = func(o *options) { o.Last = f.last }
 		f.answers["count"] = always(one1)
 		f.answers["count(asset_info)"] = func(at int64) (promql.Vector, error) {
 			found, err := f.stored("asset_info", at)
@@ -293,7 +293,7 @@ func TestReplacedSeriesAreLookedUpAgain(t *testing.T) {
 		f := newFleet(t, 1, groupOf("one", "20s", assetRule("a", "new")))
 		f.answers["count"] = always(one1)
 		var lookups atomic.Int64
-		f.edit = func(o *ruler.Options) {
+		f.edit = func(o *options) {
 			o.Last = func(ctx context.Context, with labels.Labels, mint, maxt int64) ([]ruler.Sample, error) {
 				if lookups.Add(1) == 1 {
 					return nil, errors.New("too few replicas")

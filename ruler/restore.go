@@ -96,12 +96,9 @@ func (r *Ruler) MirrorGroup(ctx context.Context, s ledger.Source) error {
 
 // checkExprs returns an error if an expression of a group exceeds the limits of queries.
 func (r *Ruler) checkExprs(ctx context.Context, s ledger.Source) error {
-	if r.opts.Account == nil {
-		return nil
-	}
 	g := rules.Outline(s.Namespace, rules.Text{Name: s.Name, YAML: s.YAML}, r.settings.Load().Rules)
 	for i := range g.Rules {
-		account, release := r.opts.Account(ctx)
+		account, release := r.opts.Limits.UploadAccount(ctx)
 		err := account.CheckExpr(g.Rules[i].Query())
 		if release(); isTemporary(err) {
 			return err

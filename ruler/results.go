@@ -54,7 +54,7 @@ func (e *evaluation) alerting(ctx context.Context, res *result, vector promql.Ve
 	found, lacking := e.expand.Found(ctx, &e.held, r, e.at, vector)
 	switch {
 	case ctx.Err() != nil:
-		return nil, &Passing{Err: ctx.Err()} // Templates may have been interrupted.
+		return nil, &TemporaryError{Err: ctx.Err()} // Templates may have been interrupted.
 	case found == nil && lacking != nil:
 		return nil, lacking
 	}
@@ -76,7 +76,7 @@ func (e *evaluation) alerting(ctx context.Context, res *result, vector promql.Ve
 		step.HoldFiring, step.HoldBefore = true, lastEnd(e.outages())
 		current = withoutEarlier(found, before, step.HoldBefore)
 	}
-	if e.opts.OtherSite != nil {
+	if e.opts.Sites.Paired() {
 		res.found = current
 	}
 	if res.alerts, err = alert.Step(step, e.at, current, before); err != nil {
@@ -98,7 +98,7 @@ func (e *evaluation) alerting(ctx context.Context, res *result, vector promql.Ve
 // inherited returns the alerts of a rule as the cluster had them from which this one has taken over, or was restored.
 func (e *evaluation) inherited(ctx context.Context, r *rules.Rule, found []alert.Found) ([]*alert.Alert, error) {
 	until := e.continuesOf(r.ID)
-	vector, err := e.opts.Query(ctx, alert.ForSeries(r.Name), until)
+	vector, err := e.opts.Queries.Query(ctx, alert.ForSeries(r.Name), until)
 	if err != nil {
 		return nil, err
 	}

@@ -42,7 +42,7 @@ type resumable struct {
 // has the alerts of the elements of vector, in the same order.
 func (e *evaluation) resume(ctx context.Context, r *rules.Rule, step alert.Rule, vector promql.Vector, found []alert.Found, alerts []*alert.Alert) error {
 	first, oldest := e.group.Next(e.since), e.opts.Clock.Now().Add(-inheritable).UnixMilli()
-	if e.opts.Last == nil || r.For == 0 || first <= oldest+1 || e.opts.Takeover.concerns(0, e.since) {
+	if r.For == 0 || first <= oldest+1 || e.opts.Takeover.concerns(0, e.since) {
 		return nil
 	}
 	pending := map[string]*resumable{} // by the labels of their series

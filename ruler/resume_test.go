@@ -18,7 +18,7 @@ import (
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
 
-// last implements Options.Last.
+// last implements Queries.Last.
 func (f *fleet) last(_ context.Context, with labels.Labels, mint, maxt int64) (all []ruler.Sample, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -113,7 +113,7 @@ func TestAlertsResumeFromImportedSamples(t *testing.T) {
 					}
 				}
 				f.answers[c.expr], f.answers["x > bool 0"] = when(failing), when(fine, failing)
-				f.edit = func(o *ruler.Options) { o.Last = f.last }
+				f.edit = func(o *options) { o.Last = f.last }
 				f.startAll()
 
 				time.Sleep(3 * time.Minute)
@@ -154,7 +154,7 @@ func TestAlertsDoNotResumeFromOwnSamples(t *testing.T) {
 		const group = "- {name: %s, interval: 1m, rules: [{alert: A, expr: %s, for: 90m}]}\n"
 		f := newFleet(t, 1, fmt.Sprintf(group, "g", "x"))
 		f.answers["x"], f.answers["y"] = always(one(1)), always(one(1))
-		f.edit = func(o *ruler.Options) { o.Last = f.last }
+		f.edit = func(o *options) { o.Last = f.last }
 		f.startAll()
 		time.Sleep(20 * time.Minute)
 		f.files[0].Groups = f.texts(fmt.Sprintf(group, "h", "y"))

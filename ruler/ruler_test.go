@@ -143,7 +143,7 @@ func TestIncompleteQueries(t *testing.T) {
 		var broken atomic.Bool
 		f.answers["down"] = func(int64) (promql.Vector, error) {
 			if broken.Load() {
-				return nil, &ruler.Passing{Err: errNoLeader}
+				return nil, &ruler.TemporaryError{Err: errNoLeader}
 			}
 			return one(1), nil
 		}
@@ -199,7 +199,7 @@ func TestSlowEvaluations(t *testing.T) {
 		f := newFleet(t, 1, counting)
 		f.answers["count"] = always(one(1))
 		var takes atomic.Int64
-		f.edit = func(o *ruler.Options) {
+		f.edit = func(o *options) {
 			o.Query = func(ctx context.Context, expr string, at int64) (promql.Vector, error) {
 				time.Sleep(time.Duration(takes.Load()))
 				return f.query(ctx, expr, at)

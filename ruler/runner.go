@@ -290,8 +290,8 @@ func (u *runner) evaluate(ctx context.Context, e *evaluation) {
 	ctx = promql.NewOriginContext(u.authorize(ctx, e), map[string]any{ // For the query log, as in Prometheus.
 		"ruleGroup": map[string]string{"file": u.group.Namespace, "name": rules.Shorten(u.group.Name)},
 	})
-	if u.cheap && u.opts.MarkCheap != nil {
-		ctx = u.opts.MarkCheap(ctx)
+	if u.cheap {
+		ctx = u.opts.Limits.MarkCheap(ctx)
 	}
 	if u.fresh && !e.out.Paused {
 		u.recall(ctx, e.user)

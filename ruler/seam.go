@@ -16,10 +16,10 @@ import (
 
 // closeSeam records the results that are missing between those of the former primary and those of this cluster.
 func (u *runner) closeSeam(ctx context.Context) {
-	if u.seamClosed || u.opts.Takeover.At == 0 || u.opts.MergedUntil == nil || !records(u.group) {
+	if u.seamClosed || u.opts.Takeover.At == 0 || !records(u.group) {
 		return
 	}
-	resigned := u.opts.MergedUntil()
+	resigned := u.opts.Sites.MergedUntil()
 	skipped := u.seamTimestamps(resigned)
 	if len(skipped) == 0 {
 		return

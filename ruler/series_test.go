@@ -23,7 +23,7 @@ func TestOnlyAlertsHaveAFixedLimit(t *testing.T) {
 	require.NoError(t, err)
 	result, written, stale := sized(series, 1), 0, 0
 	s := ruler.NewStandalone(g, labels.EmptyLabels(), ruler.Options{
-		Query: func(context.Context, string, int64) (promql.Vector, error) { return result, nil },
+		Queries: ruler.QueryFunc(func(context.Context, string, int64) (promql.Vector, error) { return result, nil }),
 		Append: func(_ context.Context, samples []ruler.Sample) error {
 			for _, s := range samples {
 				if value.IsStaleNaN(s.Value) {
@@ -49,7 +49,7 @@ func TestOnlyAlertsHaveAFixedLimit(t *testing.T) {
 func TestRecordingRulesShareTheMemory(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		f := newFleet(t, 1)
-		f.edit = func(o *ruler.Options) { o.MaxRecordedBytes = 15_000 } // Enough for one large result.
+		f.edit = func(o *options) { o.MaxRecordedBytes = 15_000 } // Enough for one large result.
 		f.answers["large"], f.answers["small"] = always(sized(10, 1000)), always(one(1))
 		f.startAll()
 		group := func(name, rule string) string {

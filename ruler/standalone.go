@@ -2,9 +2,11 @@ package ruler
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/prometheus/prometheus/model/labels"
+	"github.com/prometheus/prometheus/promql"
 
 	"github.com/barograph-db/barograph/ruler/alert"
 	"github.com/barograph-db/barograph/ruler/rules"
@@ -20,7 +22,7 @@ type Standalone struct {
 	account *seriesAccount
 }
 
-// NewStandalone returns a Standalone that has evaluated nothing yet. Of the options it needs Query and Append, and ignores those that
+// NewStandalone returns a Standalone that has evaluated nothing yet. Of the options it needs Queries and Append, and ignores those that
 // concern other nodes.
 func NewStandalone(g *rules.Group, external labels.Labels, opts Options) *Standalone {
 	opts.EnsureDefaults()
@@ -29,6 +31,28 @@ func NewStandalone(g *rules.Group, external labels.Labels, opts Options) *Standa
 	account := &seriesAccount{budget: newSeriesBudget(opts.MaxRecordedBytes, r.metrics)}
 	return &Standalone{ruler: r, group: g, expand: r.expander(g, external), account: account}
 }
+
+// QueryFunc evaluates an expression at a time in Unix milliseconds. It implements Queries for a store that can do nothing else, such
+// as that of a unit test.
+type QueryFunc func(ctx context.Context, expr string, at int64) (promql.Vector, error)
+
+// Query calls f.
+func (f QueryFunc) Query(ctx context.Context, expr string, at int64) (promql.Vector, error) {
+	return f(ctx, expr, at)
+}
+
+// QueryGlobal fails, since there are no other regions.
+func (QueryFunc) QueryGlobal(context.Context, string, int64, GlobalQuery) (promql.Vector, error) {
+	return nil, errors.New("global rules are not supported")
+}
+
+// Last finds nothing, so no alert continues from stored samples.
+func (QueryFunc) Last(context.Context, labels.Labels, int64, int64) ([]Sample, error) {
+	return nil, nil
+}
+
+// HasLabel returns true, so no rule gets a warning about the region label.
+func (QueryFunc) HasLabel(context.Context, string, string) (bool, error) { return true, nil }
 
 // RuleError says why a rule could not be evaluated.
 type RuleError struct {

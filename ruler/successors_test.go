@@ -30,7 +30,7 @@ func TestChangeOfManyGroupsReadsEachSeriesRarely(t *testing.T) {
 				f := newFleet(t, 1, groups("slo", "old")...)
 				f.answers["errors"] = always(one(1))
 				var read atomic.Int64
-				f.edit = func(o *ruler.Options) {
+				f.edit = func(o *options) {
 					o.Last = func(ctx context.Context, with labels.Labels, mint, maxt int64) ([]ruler.Sample, error) {
 						found, err := f.last(ctx, with, mint, maxt)
 						read.Add(int64(len(found)))

@@ -148,7 +148,7 @@ func (e *evaluation) lastRecorded(ctx context.Context) int64 {
 // another active site fill holes.
 func (e *evaluation) omitMerged(ctx context.Context, res *result) error {
 	madeUp := e.makesUp || slices.ContainsFunc(e.coverage.away, func(s alert.Span) bool { return e.queryTime() <= s.To })
-	if e.opts.Takeover.At == 0 && e.opts.OtherSite == nil || !madeUp || len(res.samples) == 0 {
+	if e.opts.Takeover.At == 0 && !e.opts.Sites.Paired() || !madeUp || len(res.samples) == 0 {
 		return nil
 	}
 

@@ -33,7 +33,7 @@ func TestTakeover(t *testing.T) {
 			{Labels: goes, At: until.UnixMilli(), Value: float64(until.Add(-7 * time.Minute).Unix())},
 			{Labels: goes, At: until.Add(time.Second).UnixMilli(), Value: float64(until.Unix())}, // not copied whole
 		}))
-		f.edit = func(o *ruler.Options) {
+		f.edit = func(o *options) {
 			o.Last, o.Takeover = f.last, ruler.Takeover{At: began.UnixMilli(), Until: until.UnixMilli()}
 		}
 		f.startAll()
@@ -110,7 +110,7 @@ func (s *sites) failOver(until time.Time, downtime time.Duration) {
 
 	s.primary, s.standby = s.standby, s.primary
 	takeover := ruler.Takeover{At: time.Now().UnixMilli(), Until: until.UnixMilli()}
-	s.primary.edit = func(o *ruler.Options) {
+	s.primary.edit = func(o *options) {
 		o.Last, o.Takeover = s.primary.last, takeover
 		o.MergedUntil = s.mergedUntil.Load
 	}

@@ -44,10 +44,10 @@ func TestAlertsThatCanNotBeWritten(t *testing.T) {
 			f := newFleet(t, 1, group)
 			f.answers["down"] = always(one(1))
 			var full atomic.Bool
-			f.edit = func(o *ruler.Options) {
+			f.edit = func(o *options) {
 				o.Append = func(ctx context.Context, samples []ruler.Sample) error {
 					if full.Load() {
-						return &ruler.Passing{Err: errors.New("the disk is full")}
+						return &ruler.TemporaryError{Err: errors.New("the disk is full")}
 					}
 					return f.append(ctx, samples)
 				}
@@ -86,10 +86,10 @@ func TestAlertsOutlastFullDisks(t *testing.T) {
 			}
 			return always(one(1))(at)
 		}
-		f.edit = func(o *ruler.Options) {
+		f.edit = func(o *options) {
 			o.Append = func(ctx context.Context, samples []ruler.Sample) error {
 				if full.Load() {
-					return &ruler.Passing{Err: errors.New("the disk is full")}
+					return &ruler.TemporaryError{Err: errors.New("the disk is full")}
 				}
 				return f.append(ctx, samples)
 			}
@@ -119,7 +119,7 @@ func TestOneGroupThatFails(t *testing.T) {
 		var broken atomic.Bool
 		f.answers["down"] = func(int64) (promql.Vector, error) {
 			if broken.Load() {
-				return nil, &ruler.Passing{Err: errNoLeader}
+				return nil, &ruler.TemporaryError{Err: errNoLeader}
 			}
 			return one(1), nil
 		}
@@ -145,9 +145,9 @@ func TestFailingGroupsLeaveTurns(t *testing.T) {
 		}
 		f := newFleet(t, 1, groups...)
 		f.answers["count"] = always(one(1))
-		f.answers["fail"] = func(int64) (promql.Vector, error) { return nil, &ruler.Passing{Err: errNoLeader} }
+		f.answers["fail"] = func(int64) (promql.Vector, error) { return nil, &ruler.TemporaryError{Err: errNoLeader} }
 		var latest atomic.Int64
-		f.edit = func(o *ruler.Options) {
+		f.edit = func(o *options) {
 			o.Concurrency = 2
 			o.Append = func(ctx context.Context, samples []ruler.Sample) error {
 				latest.Store(max(latest.Load(), time.Now().UnixMilli()-samples[0].At))
@@ -171,7 +171,7 @@ func TestManyGroupsAreRecalled(t *testing.T) {
 		f := newFleet(t, 1, groups...)
 		f.answers["count"] = always(one(1))
 		var running, most atomic.Int64
-		f.edit = func(o *ruler.Options) {
+		f.edit = func(o *options) {
 			o.Concurrency = 3
 			o.Query = func(ctx context.Context, expr string, at int64) (promql.Vector, error) {
 				most.Store(max(most.Load(), running.Add(1)))
@@ -193,7 +193,7 @@ func TestReloadsDelayNoAlert(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		f := newFleet(t, 1, alerting)
 		f.answers["down"] = always(one(1))
-		f.edit = func(o *ruler.Options) {
+		f.edit = func(o *options) {
 			o.Propose = func(ctx context.Context, c []byte) ([]byte, error) {
 				result, err := f.propose(ctx, f.nodes[0], c)
 				if strings.Contains(string(c), `"evaluated"`) {
@@ -227,7 +227,7 @@ func TestCatchUpIsBounded(t *testing.T) {
 		f := newFleet(t, 1, counting)
 		f.answers["count"] = always(one(1))
 		var reg *prometheus.Registry
-		f.edit = func(o *ruler.Options) {
+		f.edit = func(o *options) {
 			reg = prometheus.NewRegistry()
 			o.Registerer, o.CatchUp = reg, 2*time.Minute
 		}
@@ -280,7 +280,7 @@ func TestGroupsAreSpread(t *testing.T) {
 		}
 		f := newFleet(t, 3, groups...)
 		f.answers["count"] = always(one(1))
-		f.edit = func(o *ruler.Options) {
+		f.edit = func(o *options) {
 			processor := make(chan struct{}, 1)
 			o.Query = func(ctx context.Context, expr string, at int64) (promql.Vector, error) {
 				processor <- struct{}{}
@@ -328,7 +328,7 @@ func sized(n, bytes int) promql.Vector {
 // crowd returns a fleet whose rules find as many alerts as the test sets.
 func crowd(t *testing.T, bytes int) (f *fleet, many, few *atomic.Int64) {
 	f, many, few = newFleet(t, 1, counting, crowded), &atomic.Int64{}, &atomic.Int64{}
-	f.edit = func(o *ruler.Options) { o.Resend = 15 * time.Second }
+	f.edit = func(o *options) { o.Resend = 15 * time.Second }
 	f.answers["count"], f.answers["down"] = always(one(1)), always(one(1))
 	f.answers["many"] = func(int64) (promql.Vector, error) { return sized(int(many.Load()), bytes), nil }
 	f.answers["few"] = func(int64) (promql.Vector, error) { return sized(int(few.Load()), 1), nil }
@@ -394,7 +394,7 @@ func TestManyAlertsAtOnce(t *testing.T) {
 	testenv.NoRace(t)
 	bubble.Test(t, func(t *testing.T) {
 		f, many, few := crowd(t, 100_000)
-		f.edit = func(o *ruler.Options) {
+		f.edit = func(o *options) {
 			o.Resend = 15 * time.Second
 			o.Append = func(context.Context, []ruler.Sample) error { return nil } // These samples are many, and are not checked.
 		}

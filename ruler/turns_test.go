@@ -10,7 +10,6 @@ import (
 	"github.com/prometheus/prometheus/promql"
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/ruler"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
 
@@ -23,10 +22,9 @@ func TestCheapGroupBesideSlowOnes(t *testing.T) {
 		}
 		f := newFleet(t, 2, groups...)
 
-		type cheapKey struct{}
 		var markedCheap, markedSlow atomic.Int64
-		f.edit = func(o *ruler.Options) {
-			o.MarkCheap = func(ctx context.Context) context.Context { return context.WithValue(ctx, cheapKey{}, true) }
+		f.edit = func(o *options) {
+			o.Limits = limits{}
 			o.Query = func(ctx context.Context, expr string, _ int64) (promql.Vector, error) {
 				marked := &markedCheap
 				if expr == "slow" {
@@ -68,7 +66,7 @@ func TestPageBesideManyCheapGroups(t *testing.T) {
 		}
 		f := newFleet(t, 1, groups...)
 		var down atomic.Int64
-		f.edit = func(o *ruler.Options) {
+		f.edit = func(o *options) {
 			o.Query = func(ctx context.Context, expr string, at int64) (promql.Vector, error) {
 				if expr == "modest" {
 					sleepFor(ctx, 300*time.Millisecond)
@@ -108,7 +106,7 @@ func TestPageBesideManyCheapGroupsAndSlowWork(t *testing.T) {
 				// The outage begins at the end of the page's first evaluation after the warm-up.
 				warm := time.Now().Add(3 * time.Minute)
 				var down atomic.Int64
-				f.edit = func(o *ruler.Options) {
+				f.edit = func(o *options) {
 					o.Query = func(ctx context.Context, expr string, at int64) (promql.Vector, error) {
 						switch since := down.Load(); {
 						case expr == "modest":

@@ -13,7 +13,6 @@ import (
 	"github.com/prometheus/prometheus/promql"
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/ruler"
 	"github.com/barograph-db/barograph/ruler/rules"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
@@ -85,7 +84,7 @@ func TestVariantsOfUploadedGroup(t *testing.T) {
 func startWithResults(t *testing.T, files ...rules.Source) *node {
 	f := newFleet(t, 1)
 	f.files = files
-	f.edit = func(o *ruler.Options) {
+	f.edit = func(o *options) {
 		o.Query = func(context.Context, string, int64) (promql.Vector, error) { return one(1), nil }
 	}
 	f.start(0)

@@ -16,7 +16,7 @@ type Coverage struct {
 	Incomplete       series.Span
 }
 
-// Coverage implements ruler.Options.OtherSite.
+// Coverage implements ruler.Sites.OtherSite.
 func (s *Site) Coverage() Coverage {
 	m, v := s.cursor(), s.watcher.view()
 	pair := m.Site.Pair

@@ -101,7 +101,7 @@ func (a *Alertmanager) handler(serve func(*request) (any, error)) http.Handler {
 		defer release()
 		r := &request{Request: hr, user: scope.UserOf(hr.Context()), take: func(bytes int64) error {
 			err := take(bytes)
-			if _, temporary := errors.AsType[*ruler.Passing](err); err != nil && !temporary {
+			if _, temporary := errors.AsType[*ruler.TemporaryError](err); err != nil && !temporary {
 				return &apiError{http.StatusUnprocessableEntity, err}
 			}
 			return err

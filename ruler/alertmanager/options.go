@@ -102,7 +102,7 @@ type Cluster struct {
 	// RoleChanged reports whether the node is stopping to start again in another role.
 	RoleChanged func() bool
 	// Account opens the account for the memory of a request. One that posts alerts must not have to compete with queries.
-	// take returns a *ruler.Passing if a retry may succeed.
+	// take returns a *ruler.TemporaryError if a retry may succeed.
 	Account func(ctx context.Context, alerts bool) (take func(bytes int64) error, release func())
 	// Audit adds the subject of a request to its audit record.
 	Audit func(ctx context.Context, subject ...slog.Attr)

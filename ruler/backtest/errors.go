@@ -31,7 +31,7 @@ func overLimit(format string, args ...any) error {
 }
 
 func isTemporary(err error) bool {
-	_, ok := errors.AsType[*ruler.Passing](err)
+	_, ok := errors.AsType[*ruler.TemporaryError](err)
 	return ok
 }
 

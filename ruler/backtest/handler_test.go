@@ -203,7 +203,7 @@ func TestTemporaryErrorsAndTimeout(t *testing.T) {
 		failures, delay := 4, time.Second
 		f := newFixture(t, backtest.Options{Query: func(ctx context.Context, q backtest.Query) (backtest.Result, error) {
 			if failures--; failures >= 0 {
-				return backtest.Result{}, &ruler.Passing{Err: errors.New("a node is down")}
+				return backtest.Result{}, &ruler.TemporaryError{Err: errors.New("a node is down")}
 			}
 			time.Sleep(delay)
 			return store{}.query(ctx, q)

@@ -26,6 +26,7 @@ import (
 	"github.com/barograph-db/barograph/ruler/assign"
 	"github.com/barograph-db/barograph/ruler/backtest"
 	"github.com/barograph-db/barograph/ruler/ledger"
+	"github.com/barograph-db/barograph/ruler/rules"
 	"github.com/barograph-db/barograph/storage/scope"
 )
 
@@ -109,23 +110,38 @@ func (f *fixture) Take(n int64) error {
 
 func (f *fixture) Give(n int64) { f.room.Add(n) }
 
+// These methods implement ruler.Limits. Uploads have no limits.
+func (*fixture) UploadAccount(context.Context) (rules.Account, func()) { return nil, func() {} }
+func (f *fixture) AlertAccount(context.Context, bool) alert.Account    { return f }
+func (*fixture) MarkCheap(ctx context.Context) context.Context         { return ctx }
+
+// oneNode is the part of a cluster that the rule API uses. It commits commands at once.
+type oneNode struct {
+	ruler.Cluster
+	ledger *ledger.State
+}
+
+func (oneNode) Members() []assign.Member { return nil }
+
+func (n oneNode) Propose(_ context.Context, command []byte) ([]byte, error) {
+	return n.ledger.Apply(command), nil
+}
+
 func newFixture(t *testing.T, opts backtest.Options) *fixture {
 	t.Helper()
 	state, f := ledger.New(), &fixture{t: t, registry: prometheus.NewRegistry()}
 	f.room.Store(1 << 30)
 	r, err := ruler.New(ruler.Options{
-		Self: "n1", Ledger: state, Members: func() []assign.Member { return nil },
-		Propose: func(_ context.Context, command []byte) ([]byte, error) { return state.Apply(command), nil },
-		User:    func(owner string) (*scope.User, bool) { return shop, owner == shop.Name },
-		Query: func(context.Context, string, int64) (promql.Vector, error) {
+		Self: "n1", Ledger: state, Cluster: oneNode{ledger: state}, Limits: f,
+		User: func(owner string) (*scope.User, bool) { return shop, owner == shop.Name },
+		Queries: ruler.QueryFunc(func(context.Context, string, int64) (promql.Vector, error) {
 			t.Error("the backtest has queried as a rule")
 			return nil, nil
-		},
+		}),
 		Append: func(context.Context, []ruler.Sample) error {
 			t.Error("the backtest has written samples")
 			return nil
 		},
-		Memory: func(context.Context, bool) alert.Account { return f },
 		Notify: func([]ruler.Notice) { t.Error("the backtest has sent alerts") },
 	}, ruler.Settings{})
 	require.NoError(t, err)

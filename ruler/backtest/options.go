@@ -49,7 +49,7 @@ func (e *EvalError) Unwrap() error { return e.Err }
 // Options of a Handler. Ruler and Query have no default.
 type Options struct {
 	Ruler *ruler.Ruler
-	// Query evaluates an expression for the user in ctx, who is shown its errors. A ruler.Passing is retried, an EvalError leads
+	// Query evaluates an expression for the user in ctx, who is shown its errors. A ruler.TemporaryError is retried, an EvalError leads
 	// to smaller queries, and any other error ends the backtest.
 	Query func(ctx context.Context, q Query) (Result, error)
 

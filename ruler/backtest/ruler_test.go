@@ -88,7 +88,7 @@ func TestSameAsRuler(t *testing.T) {
 			require.Empty(t, res.Warnings)
 
 			live := ruler.NewStandalone(g, labels.EmptyLabels(), ruler.Options{
-				Query: data.instant, Append: func(context.Context, []ruler.Sample) error { return nil },
+				Queries: ruler.QueryFunc(data.instant), Append: func(context.Context, []ruler.Sample) error { return nil },
 			})
 			evaluations, failures := 0, 0
 			for at := g.Next(dataStart - 3600_000); at <= dataEnd; at = g.Next(at) {

@@ -153,7 +153,7 @@ func (r *running) prepare(f *File, paths []string, o rules.Options) (err error) 
 	}
 	for _, g := range groups {
 		r.groups = append(r.groups, ruler.NewStandalone(g, r.ExternalLabels, ruler.Options{
-			Query: r.store.Query, Append: r.store.Append, ExternalURL: external,
+			Queries: ruler.QueryFunc(r.store.Query), Append: r.store.Append, ExternalURL: external,
 		}))
 	}
 	return nil

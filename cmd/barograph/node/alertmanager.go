@@ -58,7 +58,7 @@ func (s *stack) openAlertmanager(c *scope) error {
 	s.alertmanager.Attach(alertmanager.Cluster{
 		Peers: s.peers, State: s.states.alerting, Ledger: s.states.rules, NodeName: s.cfg.Name, Alerting: s.ruling.Load().Alerting,
 		Fit: func() bool {
-			return slices.ContainsFunc(s.ruleMembers(), func(m assign.Member) bool { return m.ID == s.peers.Self().String() && m.Alive && !m.Stalled })
+			return slices.ContainsFunc(ruleCluster{s}.Members(), func(m assign.Member) bool { return m.ID == s.peers.Self().String() && m.Alive && !m.Stalled })
 		},
 		Settings:     s.settings,
 		Disconnected: s.fitness.Disconnected,

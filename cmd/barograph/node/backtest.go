@@ -72,7 +72,7 @@ func backtestError(err error) error {
 	case kind == querier.Execution:
 		return &backtest.EvalError{Err: err}
 	case querier.Passes(err):
-		return &ruler.Passing{Err: err}
+		return &ruler.TemporaryError{Err: err}
 	}
 	return err
 }

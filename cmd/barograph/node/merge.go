@@ -63,8 +63,13 @@ func (s *stack) mergeImport(ctx context.Context, batch []chunk.Series) (stored b
 	return s.merger.Import(ctx, t.Until, batch)
 }
 
-// mergedUntil is ruler.Options.MergedUntil.
-func (s *stack) mergedUntil() (until int64) {
+// ruleSites implements ruler.Sites.
+type ruleSites struct{ *stack }
+
+func (s ruleSites) Paired() bool               { return s.duties.Pairs }
+func (s ruleSites) OtherSite() ruler.OtherSite { return ruler.OtherSite(s.site.Load().Coverage()) }
+
+func (s ruleSites) MergedUntil() (until int64) {
 	for _, resigned := range s.states.standby.Cursor().Site.Merged {
 		until = max(until, resigned)
 	}
@@ -114,12 +119,9 @@ func ruleResults(g *rules.Group, since int64) merge.RuleGroup {
 var errMerging = errors.New("samples are being merged with those of another site")
 
 // settledRuleQuery is ruleQuery, but never sees samples that are half merged.
-func (s *stack) settledRuleQuery(engine instantEngine) func(context.Context, string, int64) (promql.Vector, error) {
-	query := ruleQuery(engine)
-	return func(ctx context.Context, expr string, at int64) (vector promql.Vector, err error) {
-		if !s.states.merge.BetweenPauses(ctx, func() { vector, err = query(ctx, expr, at) }) {
-			return nil, &ruler.Passing{Err: errMerging}
-		}
-		return vector, err
+func (s *stack) settledRuleQuery(ctx context.Context, engine instantEngine, expr string, at int64) (vector promql.Vector, err error) {
+	if !s.states.merge.BetweenPauses(ctx, func() { vector, err = ruleQuery(ctx, engine, expr, at) }) {
+		return nil, &ruler.TemporaryError{Err: errMerging}
 	}
+	return vector, err
 }

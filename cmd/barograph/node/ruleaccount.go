@@ -5,23 +5,32 @@ import (
 	"errors"
 
 	"github.com/barograph-db/barograph/querier"
+	"github.com/barograph-db/barograph/querier/leaf"
 	"github.com/barograph-db/barograph/ruler"
 	"github.com/barograph-db/barograph/ruler/alert"
 	"github.com/barograph-db/barograph/ruler/rules"
 )
+
+// ruleLimits implements ruler.Limits.
+type ruleLimits struct{ engine *querier.Engine }
+
+func (l ruleLimits) UploadAccount(ctx context.Context) (rules.Account, func()) {
+	ctx, account := l.engine.Account(ctx)
+	return ruleAccount{ctx, l.engine, account}, account.Close
+}
+
+func (l ruleLimits) AlertAccount(ctx context.Context, backtest bool) alert.Account {
+	_, account := l.engine.Account(querier.AskedBy(ctx, querier.Asker{Rule: !backtest}))
+	return ruleMemory{account}
+}
+
+func (ruleLimits) MarkCheap(ctx context.Context) context.Context { return leaf.ForCheapRule(ctx) }
 
 // ruleAccount applies the limits of a query to an upload of rules.
 type ruleAccount struct {
 	ctx     context.Context // has the account
 	engine  *querier.Engine
 	account *querier.Account
-}
-
-func ruleAccounts(engine *querier.Engine) func(context.Context) (rules.Account, func()) {
-	return func(ctx context.Context) (rules.Account, func()) {
-		ctx, account := engine.Account(ctx)
-		return ruleAccount{ctx, engine, account}, account.Close
-	}
 }
 
 // Take implements rules.Account.
@@ -38,13 +47,6 @@ func (a ruleAccount) CheckExpr(expr string) error {
 // ruleMemory counts the labels and annotations of an evaluation or a backtest as the memory of one query.
 type ruleMemory struct{ *querier.Account }
 
-func ruleMemories(engine *querier.Engine) func(context.Context, bool) alert.Account {
-	return func(ctx context.Context, backtest bool) alert.Account {
-		_, account := engine.Account(querier.AskedBy(ctx, querier.Asker{Rule: !backtest}))
-		return ruleMemory{account}
-	}
-}
-
 // Take implements alert.Account.
 func (m ruleMemory) Take(n int64) error { return limitError(m.Account.Take(n, "the results of rules")) }
 
@@ -54,7 +56,7 @@ func limitError(err error) error {
 		return nil
 	}
 	if querier.Passes(err) {
-		return &ruler.Passing{Err: err}
+		return &ruler.TemporaryError{Err: err}
 	}
 	return err
 }

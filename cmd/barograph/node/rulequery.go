@@ -17,7 +17,6 @@ import (
 	"github.com/barograph-db/barograph/querier/deltas"
 	"github.com/barograph-db/barograph/querier/regions"
 	"github.com/barograph-db/barograph/ruler"
-	"github.com/barograph-db/barograph/storage/base/wallclock"
 	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/frame"
 	userscope "github.com/barograph-db/barograph/storage/scope"
@@ -29,109 +28,100 @@ type instantEngine interface {
 	Instant(ctx context.Context, expr string, t time.Time, opts querier.QueryOptions) (*querier.Result, error)
 }
 
-// ruleQuery returns the function with which rules query.
-func ruleQuery(engine instantEngine) func(context.Context, string, int64) (promql.Vector, error) {
-	return func(ctx context.Context, expr string, at int64) (promql.Vector, error) {
-		ctx = querier.AskedBy(ctx, querier.Asker{Rule: true})
-		res, err := engine.Instant(ctx, expr, time.UnixMilli(at).UTC(), querier.QueryOptions{Policy: coverage.Rule})
-		if err != nil {
-			if querier.Passes(err) {
-				err = &ruler.Passing{Err: err}
-			}
-			return nil, err
+// ruleQuery evaluates the expression of a rule.
+func ruleQuery(ctx context.Context, engine instantEngine, expr string, at int64) (promql.Vector, error) {
+	ctx = querier.AskedBy(ctx, querier.Asker{Rule: true})
+	res, err := engine.Instant(ctx, expr, time.UnixMilli(at).UTC(), querier.QueryOptions{Policy: coverage.Rule})
+	if err != nil {
+		if querier.Passes(err) {
+			err = &ruler.TemporaryError{Err: err}
 		}
-		defer res.Close()
-		if deltas.HasInfo(res.Warnings) {
-			ruler.NoteDeltas(ctx)
-		}
-		switch v := res.Value.(type) {
-		case promql.Vector:
-			own := slices.Clone(v) // The result is only valid until it is closed.
-			for i := range own {
-				if own[i].H != nil {
-					own[i].H = own[i].H.Copy()
-				}
-			}
-			return own, nil
-		case promql.Scalar:
-			return promql.Vector{{T: v.T, F: v.V, Metric: labels.EmptyLabels()}}, nil
-		}
-		return nil, errors.New("rule result is not a vector or scalar")
+		return nil, err
 	}
+	defer res.Close()
+	if deltas.HasInfo(res.Warnings) {
+		ruler.NoteDeltas(ctx)
+	}
+	switch v := res.Value.(type) {
+	case promql.Vector:
+		own := slices.Clone(v) // The result is only valid until it is closed.
+		for i := range own {
+			if own[i].H != nil {
+				own[i].H = own[i].H.Copy()
+			}
+		}
+		return own, nil
+	case promql.Scalar:
+		return promql.Vector{{T: v.T, F: v.V, Metric: labels.EmptyLabels()}}, nil
+	}
+	return nil, errors.New("rule result is not a vector or scalar")
 }
 
-// globalRuleQuery is the function with which global rules query.
-func (s *stack) globalRuleQuery(ctx context.Context, expr string, at int64, q ruler.GlobalQuery) (promql.Vector, error) {
-	vector, err := s.settledRuleQuery(s.globalEngine(q.Partial, q.Local))(ctx, expr, at)
+// ruleQueries implements ruler.Queries.
+type ruleQueries struct{ *stack }
+
+func (s ruleQueries) Query(ctx context.Context, expr string, at int64) (promql.Vector, error) {
+	return s.settledRuleQuery(ctx, s.engine, expr, at)
+}
+
+func (s ruleQueries) QueryGlobal(ctx context.Context, expr string, at int64, q ruler.GlobalQuery) (promql.Vector, error) {
+	vector, err := s.settledRuleQuery(ctx, s.globalEngine(q.Partial, q.Local), expr, at)
 	if _, ok := errors.AsType[*regions.MissingError](err); ok {
 		err = &ruler.MissingRegionError{Err: err}
 	}
 	return vector, err
 }
 
-// ruleLast returns the function with which the ruler reads the last samples of series.
-func ruleLast(engine *querier.Engine) func(context.Context, labels.Labels, int64, int64) ([]ruler.Sample, error) {
-	read := lastSamples(engine)
-	return func(ctx context.Context, with labels.Labels, mint, maxt int64) (samples []ruler.Sample, err error) {
-		ctx = coverage.Begin(ctx, coverage.Rule)
-		err = read(querier.AskedBy(ctx, querier.Asker{Rule: true}), mint, maxt, series.FromLabels(nil, with), func(s push.Last) {
-			samples = append(samples, ruler.Sample{Labels: s.Labels.Copy(), At: s.T, Value: s.V})
-		})
-		return samples, err
-	}
+func (s ruleQueries) Last(ctx context.Context, with labels.Labels, mint, maxt int64) (samples []ruler.Sample, err error) {
+	ctx = querier.AskedBy(coverage.Begin(ctx, coverage.Rule), querier.Asker{Rule: true})
+	err = lastSamples(s.engine)(ctx, mint, maxt, series.FromLabels(nil, with), func(last push.Last) {
+		samples = append(samples, ruler.Sample{Labels: last.Labels.Copy(), At: last.T, Value: last.V})
+	})
+	return samples, err
 }
 
-// labelHorizon is how far back ruleHasLabel looks.
+// labelHorizon is how far back HasLabel looks.
 const labelHorizon = time.Hour
 
-// ruleHasLabel returns the function with which the ruler finds out whether stored series have a label.
-func ruleHasLabel(engine *querier.Engine, clock *wallclock.Clock) func(ctx context.Context, metric, label string) (bool, error) {
-	return func(ctx context.Context, metric, label string) (bool, error) {
-		now := clock.Now()
-		q, err := engine.Queryable().Querier(now.Add(-labelHorizon).UnixMilli(), now.UnixMilli())
-		if err != nil {
-			return false, err
-		}
-		var ms []*labels.Matcher
-		if metric != "" {
-			ms = append(ms, labels.MustNewMatcher(labels.MatchEqual, model.MetricNameLabel, metric))
-		}
-		ctx = coverage.Begin(ctx, coverage.Rule)
-		values, _, err := q.LabelValues(querier.AskedBy(ctx, querier.Asker{Rule: true}), label, &promstorage.LabelHints{Limit: 1}, ms...)
-		return len(values) > 0, errors.Join(err, q.Close())
+func (s ruleQueries) HasLabel(ctx context.Context, metric, label string) (bool, error) {
+	now := s.clock.Now()
+	q, err := s.engine.Queryable().Querier(now.Add(-labelHorizon).UnixMilli(), now.UnixMilli())
+	if err != nil {
+		return false, err
 	}
+	var ms []*labels.Matcher
+	if metric != "" {
+		ms = append(ms, labels.MustNewMatcher(labels.MatchEqual, model.MetricNameLabel, metric))
+	}
+	ctx = coverage.Begin(ctx, coverage.Rule)
+	values, _, err := q.LabelValues(querier.AskedBy(ctx, querier.Asker{Rule: true}), label, &promstorage.LabelHints{Limit: 1}, ms...)
+	return len(values) > 0, errors.Join(err, q.Close())
 }
 
 // maxRuleBatch is the maximum number of samples in a batch.
 const maxRuleBatch = 5000
 
-// ruleAppender writes the samples of rules. The limits of series apply to them as to those of clients, since a rule
-// whose labels change with each evaluation can create just as many series. Alerts do not depend on these samples.
-type ruleAppender struct {
-	appender ingest.Appender
-	hasher   *ingest.Hasher
-}
-
-func newRuleAppender(a ingest.Appender) *ruleAppender {
-	return &ruleAppender{appender: a, hasher: ingest.NewHasher()}
-}
-
-// append writes all samples. If a sample is rejected it returns an error, and other samples may have been written.
-func (a *ruleAppender) append(ctx context.Context, samples []ruler.Sample) error {
-	for part := range slices.Chunk(samples, maxRuleBatch) {
-		if err := a.write(ctx, part); err != nil {
-			return err
+// ruleAppender returns ruler.Options.Append. The limits of series apply to the samples of rules as to those of clients, since a rule
+// whose labels change with each evaluation can create just as many series. Alerts do not depend on these samples. If a sample is
+// rejected, others may have been written.
+func (s *stack) ruleAppender() func(context.Context, []ruler.Sample) error {
+	appender, hasher := s.appender, ingest.NewHasher()
+	return func(ctx context.Context, samples []ruler.Sample) error {
+		for part := range slices.Chunk(samples, maxRuleBatch) {
+			if err := writeRuleBatch(ctx, appender, hasher, part); err != nil {
+				return err
+			}
 		}
+		return nil
 	}
-	return nil
 }
 
-func (a *ruleAppender) write(ctx context.Context, samples []ruler.Sample) error {
-	b, err := newRuleBatch(samples, a.hasher)
+func writeRuleBatch(ctx context.Context, appender ingest.Appender, hasher *ingest.Hasher, samples []ruler.Sample) error {
+	b, err := newRuleBatch(samples, hasher)
 	if err != nil {
 		return err
 	}
-	result, err := a.appender.Append(ctx, &b.batch)
+	result, err := appender.Append(ctx, &b.batch)
 	if err != nil {
 		return ruleWriteError(ctx, ingest.AsError(err).Reason, err)
 	}
@@ -148,7 +138,7 @@ func ruleWriteError(ctx context.Context, why ingest.Reason, err error) error {
 		err = &ingest.Error{Reason: why}
 	}
 	if why.Class() == ingest.Passing || why == ingest.TooManyNewSeries || why == ingest.MemoryPressure {
-		return &ruler.Passing{Err: err}
+		return &ruler.TemporaryError{Err: err}
 	}
 	return err
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cmd/barograph/web/audit"
-	"github.com/barograph-db/barograph/querier/leaf"
 	"github.com/barograph-db/barograph/ruler"
 	"github.com/barograph-db/barograph/ruler/alert"
 	"github.com/barograph-db/barograph/ruler/alertmanager"
@@ -36,26 +35,15 @@ type ruling struct {
 func (s *stack) openRules(*scope) (err error) {
 	r, c := &ruling{ledger: s.states.rules, peers: s.peers}, s.cfg.Rules
 	opts := ruler.Options{
-		Self: s.peers.Self().String(), Ledger: r.ledger, Members: s.ruleMembers,
-		Propose: func(ctx context.Context, command []byte) ([]byte, error) {
-			return s.peers.Propose(ctx, ledger.Name, command)
-		},
-		Arrivals: func(ctx context.Context, from, to int64) ([]arrival.Report, bool) {
-			return arrival.Gather(ctx, s.peers, from, to)
-		},
-		User:  func(owner string) (*userscope.User, bool) { return s.file.Load().Users().RuleOwner(owner) },
-		Query: s.settledRuleQuery(s.engine), Last: ruleLast(s.engine), Account: ruleAccounts(s.engine), Uploaded: audit.NameGroup,
-		MarkCheap: leaf.ForCheapRule, Memory: ruleMemories(s.engine), Templates: alert.TemplateLimits{Regex: s.engine.RegexLimits()},
-		QueryGlobal: s.globalRuleQuery, HasLabel: ruleHasLabel(s.engine, s.clock), MaxRecordedBytes: s.engine.MaxBytes(),
-		Append: newRuleAppender(s.appender).append, Notify: s.notify, Log: s.arrivals.Log,
+		Self: s.peers.Self().String(), Cluster: ruleCluster{s}, Ledger: r.ledger, Log: s.arrivals.Log,
+		Queries: ruleQueries{s}, Append: s.ruleAppender(), Notify: s.notify, Uploaded: audit.NameGroup,
+		User:   func(owner string) (*userscope.User, bool) { return s.file.Load().Users().RuleOwner(owner) },
+		Limits: ruleLimits{s.engine}, Templates: alert.TemplateLimits{Regex: s.engine.RegexLimits()}, MaxRecordedBytes: s.engine.MaxBytes(),
+		Sites: ruleSites{s}, Takeover: s.takeover(),
 		ExternalURL: s.external, Resend: time.Duration(c.ResendDelay), CatchUp: time.Duration(c.CatchUp),
 		Grace: time.Duration(c.Grace), GraceIsLimit: c.GraceGiven,
 		Concurrency: c.MaxConcurrentEvals, Timeout: time.Duration(s.options.Query.Timeout),
-		LossAnnounced: func() bool { return alertmanager.LossAnnounced(s.peers) },
-		Takeover:      s.takeover(), MergedUntil: s.mergedUntil, Clock: s.clock, Logger: s.logger, Registerer: s.registry,
-	}
-	if s.duties.Pairs {
-		opts.OtherSite = func() ruler.OtherSite { return ruler.OtherSite(s.site.Load().Coverage()) }
+		Clock: s.clock, Logger: s.logger, Registerer: s.registry,
 	}
 	if s.member != nil {
 		opts.Rollout = rollout.Gossip{Peers: s.peers}
@@ -116,8 +104,21 @@ func (s *stack) runRules(c *scope) error {
 	return nil
 }
 
-// ruleMembers returns the nodes that may evaluate rules. A draining node does not, since it will soon be removed.
-func (s *stack) ruleMembers() []assign.Member {
+// ruleCluster implements ruler.Cluster.
+type ruleCluster struct{ *stack }
+
+func (s ruleCluster) Propose(ctx context.Context, command []byte) ([]byte, error) {
+	return s.peers.Propose(ctx, ledger.Name, command)
+}
+
+func (s ruleCluster) Arrivals(ctx context.Context, from, to int64) ([]arrival.Report, bool) {
+	return arrival.Gather(ctx, s.peers, from, to)
+}
+
+func (s ruleCluster) LossAnnounced() bool { return alertmanager.LossAnnounced(s.peers) }
+
+// Members returns the nodes that may evaluate rules. A draining node does not, since it will soon be removed.
+func (s ruleCluster) Members() []assign.Member {
 	p := s.peers.Placement()
 	if p == nil {
 		return nil
