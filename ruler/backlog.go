@@ -97,20 +97,19 @@ func waitedFor(o ledger.Outage, at, now int64) int64 {
 // recordDeferred evaluates the recording rules for the first deferred timestamp. It returns false if the runner has to stop.
 func (u *runner) recordDeferred(ctx, all context.Context) bool {
 	at := u.firstCovered(u.group.Next(u.deferred-1), rules.Recording)
-	e := u.evaluation(at)
+	e := u.newEvaluation(modeDeferred, at)
 	defer u.finish(e)
-	e.coverage.noAlerts = true
 	if at <= u.at {
-		if !u.awaitRecorded(ctx, at) || !u.evaluateInTurn(ctx, e) {
+		if !u.awaitRecorded(ctx, at) || !u.evaluate(ctx, e) {
 			return false
 		}
-		u.memory.series, u.fresh = e.after.series, false
+		u.state.series, u.fresh = e.after.series, false
 	}
 	e.out.At, e.out.Rules = u.at, nil
 	if next := u.group.Next(at); next <= u.at {
 		e.out.Deferred = next
 	}
-	u.resend()
+	u.resendIfDue()
 	return u.commitDeferred(all, &e.out)
 }
 

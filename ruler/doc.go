@@ -10,6 +10,9 @@
 //	                            │
 //	                            └─► alert.Step ─► changes ─► Propose ─► committed ─► notify
 //
+// Each group on a node has a runner, which decides when to evaluate (runner.go). evaluation.go describes one evaluation and its modes,
+// and commit.go how it reaches the ledger. The rest of the node is behind the interfaces Queries, Limits, Cluster and Sites.
+//
 // # Timestamps
 //
 // A group is evaluated at k × interval + offset. The offset is a hash of its key, so that groups are spread over the
@@ -34,7 +37,7 @@
 // A global group (rules.Mode) evaluates its expressions and the queries of its templates over all regions, with
 // Queries.QueryGlobal. Its results are stored in this cluster, and all reads of them, such as for stale markers and restored
 // alerts, are local. Global groups have their own turns, and their alerts are repeated during a long evaluation (global.go). A
-// missing region makes a rule fail, together with the global rules that read its results (chain.go). A local rule that selects on
+// missing region makes a rule fail, together with the global rules that read its results. A local rule that selects on
 // the region label gets a warning (regionlabel.go).
 //
 // # Moved rules
@@ -47,12 +50,12 @@
 //
 // # Alerts of a former Prometheus
 //
-// A pending alert of a new group takes an earlier start from imported samples of ALERTS_FOR_STATE (resume.go).
+// A pending alert of a new group takes an earlier start from imported samples of ALERTS_FOR_STATE (forstate.go).
 //
 // # Promotion and restore
 //
 // A promoted standby (Options.Takeover) inherits the alerts of its former primary, and then proceeds as after an outage
-// (takeover.go). After a split brain, it records the seconds that neither site has evaluated (seam.go). In a group that is restored
+// (takeover.go). After a split brain, it backfills the seconds that neither site has evaluated (backfill.go). In a group that is restored
 // from a backup (restore.go), the first evaluation continues the alerts that it finds, from their samples of ALERTS_FOR_STATE at the
 // time of the backup.
 //
@@ -65,7 +68,7 @@
 //
 // A failed evaluation changes nothing; an incomplete query is a failure too. An evaluation whose samples can't be written
 // still changes alerts: their state is in the ledger, and ALERTS only reports it. If the ledger has no room for all changes,
-// some alerts wait or are left out (room.go), and the rest is committed. A storm leaves room for the alerts of other rules.
+// some alerts wait or are left out (commit.go), and the rest is committed. A storm leaves room for the alerts of other rules.
 //
 // # Dry runs
 //
@@ -89,8 +92,8 @@
 // rules are deferred without losing a timestamp. Alerting rules that missing series cannot trigger are evaluated meanwhile: see
 // backlog.go. The same applies once some shards have had no write quorum for 30 seconds (partialoutage.go).
 //
-// Alerting rules that read lost samples are held in the same way, until the loss is announced or for five minutes (loss.go).
+// Alerting rules that read lost samples are held in the same way, until the loss is announced or for five minutes (results.go).
 //
 // An active site copies the time of a long outage from the other site, including the results of rules. Meanwhile it leaves the
-// rules that read this time to that site (othersite.go), and afterwards it records what is still missing (makeup.go).
+// rules that read this time to that site (othersite.go), and afterwards it backfills what is still missing (backfill.go).
 package ruler

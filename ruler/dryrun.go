@@ -108,7 +108,7 @@ func (d *DryRun) Close() { d.memory.ShrinkTo(0) }
 // also returns what the evaluation found. The scope is that of ctx. After an error the previous alerts stay in effect.
 func (d *DryRun) Step(ctx context.Context, at int64, vector promql.Vector, before []*alert.Alert) ([]*alert.Alert, []alert.Found, error) {
 	if len(vector) > d.ruler.opts.MaxAlerts {
-		return nil, nil, d.ruler.tooManyAlerts(vector)
+		return nil, nil, tooManyAlerts(d.ruler.opts.MaxAlerts, vector)
 	}
 	found, err := d.find(ctx, at, vector)
 	if err != nil {

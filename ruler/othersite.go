@@ -18,7 +18,7 @@ import (
 // An active site lacks samples until it has copied them from the other site. While that one evaluates the rules on complete data,
 // this one leaves to it whatever the missing samples would falsify. For a rule that reads the missing time, this means:
 //
-//	recording rule                          skipped, and made up for later (makeup.go)
+//	recording rule                          skipped, and backfilled later (backfill.go)
 //	alert that missing series can trigger   skipped
 //	any other alert                         can begin, but none ends, and those from before the outage stay as they are
 //
@@ -108,7 +108,7 @@ func lastEnd(outages []ledger.Outage) int64 {
 // leaveToOtherSite changes the coverage of an evaluation at an active site.
 func (u *runner) leaveToOtherSite(c *ruleCoverage, outages []ledger.Outage) {
 	for _, o := range outages {
-		if hole := holeOf(o); breaksSeries(o) && hole.Mint <= c.looks && c.looks <= hole.Maxt {
+		if hole := holeOf(o); breaksSeries(o) && hole.Mint <= c.queryTime && c.queryTime <= hole.Maxt {
 			c.noRecords, c.noAlerts = true, true
 		}
 	}
@@ -148,7 +148,7 @@ func (u *runner) recordedMetrics() map[string]bool {
 
 // leaves reports whether only the other site evaluates a rule.
 func (c *ruleCoverage) leaves(r *rules.Rule) bool {
-	// Once nothing is missing, a recording rule that is skipped would not be made up for.
+	// Once nothing is missing, a recording rule that is skipped would not be backfilled.
 	maySkip := r.Kind == rules.Alerting || len(c.missing) > 0
 	readsUnrecorded := maySkip && len(c.unrecorded) > 0 && r.Reads(c.unrecorded) && c.otherHasTimeOf(r)
 	return readsUnrecorded || !firesEarly(*r) && c.readsMissing(r)
@@ -187,7 +187,7 @@ func (c *ruleCoverage) otherHasTimeOf(r *rules.Rule) bool {
 
 // timeOf returns the time range that a rule reads. It is zero for a rule without selectors.
 func (c *ruleCoverage) timeOf(r *rules.Rule) series.Span {
-	at := time.UnixMilli(c.looks)
+	at := time.UnixMilli(c.queryTime)
 	mint, maxt := promql.FindMinMaxTime(&parser.EvalStmt{Expr: r.Expr, Start: at, End: at, LookbackDelta: lookback})
 	return series.Span{Mint: mint, Maxt: maxt}
 }
@@ -229,7 +229,7 @@ func (r *Ruler) seen(g *ledger.Group, interval time.Duration, rule *Alerting) (s
 // dueAtActiveSite is alert.Due for an active site. It repeats the alerts that are merely kept only if the other site is not sending
 // its own.
 func (e *evaluation) dueAtActiveSite(r *rules.Rule, alerts []*alert.Alert, found []alert.Found) (after, due []*alert.Alert) {
-	outages := e.outages()
+	outages := e.cluster.outages()
 	left := e.coverage.leaves(r) || e.coverage.readsMissing(r)
 	if !left && !slices.ContainsFunc(alerts, func(a *alert.Alert) bool { return unconfirmed(a, outages) }) {
 		return alert.Due(e.sending(), alerts)
@@ -249,7 +249,7 @@ func (e *evaluation) dueAtActiveSite(r *rules.Rule, alerts []*alert.Alert, found
 	}
 
 	after, _ = alert.Due(e.sending(), confirming)
-	otherSends := left || e.otherSite().outlasted(outages)
+	otherSends := left || e.cluster.otherSite().outlasted(outages)
 	for i, a := range confirming {
 		kept := a.State == alert.Firing && !isFound[a.Labels] && (left || unconfirmed(a, outages))
 		if after[i] != a && (!kept || !otherSends) {

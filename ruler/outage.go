@@ -282,7 +282,7 @@ func (u *runner) await(ctx context.Context, holds func(*ledger.View, time.Time) 
 			return ctx.Err() == nil
 		}
 		if u.isTold(view, now.UnixMilli()) {
-			u.resend()
+			u.resendIfDue()
 		}
 		timer := time.NewTimer(time.Second)
 		select {
@@ -307,9 +307,9 @@ type ruleCoverage struct {
 	backlog bool
 	away    []alert.Span // outages, in which no alert could be evaluated
 
-	// looks is the time of the queries. missing has the times for which the other active site stands in.
-	looks   int64
-	missing []series.Span
+	// queryTime is the time of the queries. missing has the times for which the other active site stands in.
+	queryTime int64
+	missing   []series.Span
 	// otherLacksUntil is OtherSite.LacksUntil.
 	otherLacksUntil int64
 	// unrecorded has the metrics whose recording rules may have been skipped because of the missing times.
@@ -352,19 +352,19 @@ func (u *runner) coverage(at int64) ruleCoverage {
 
 // coverageAt returns the coverage of an evaluation that queries at a time. If nothing arrives from outside, all series come from
 // our own scrapes, which find them again, or not, within a minute.
-func coverageAt(outages []ledger.Outage, looks int64, grace time.Duration, quiet bool) (s ruleCoverage) {
-	s.looks = looks
+func coverageAt(outages []ledger.Outage, queryTime int64, grace time.Duration, quiet bool) (s ruleCoverage) {
+	s.queryTime = queryTime
 	if quiet {
 		grace = min(grace, outage)
 	}
 	for _, o := range outages {
 		s.away = append(s.away, alert.Span{From: o.Begin, To: o.End})
-		if looks > o.End {
+		if queryTime > o.End {
 			long := o.End-o.Begin > outage.Milliseconds() // After a short outage lookback still finds the series.
-			if (long || o.Promotion) && looks <= o.End+grace.Milliseconds() {
+			if (long || o.Promotion) && queryTime <= o.End+grace.Milliseconds() {
 				s.holdBefore = o.End
 				// Some targets were not scraped yet, so absent() would return a false result.
-				unscraped := quiet && !o.Partial || o.Promotion && looks <= o.End+outage.Milliseconds()
+				unscraped := quiet && !o.Partial || o.Promotion && queryTime <= o.End+outage.Milliseconds()
 				s.noAlerts = s.noAlerts || long && unscraped
 			}
 			continue
@@ -372,7 +372,7 @@ func coverageAt(outages []ledger.Outage, looks int64, grace time.Duration, quiet
 		s.noAlerts = true
 		goesOn := o.Begin + continued.Milliseconds() // A short outage may fit between two samples.
 		if o.End > goesOn && (o.Samples == 0 || o.Samples > goesOn) {
-			s.noRecords = s.noRecords || looks > o.Begin && (o.Samples == 0 || looks < o.Samples)
+			s.noRecords = s.noRecords || queryTime > o.Begin && (o.Samples == 0 || queryTime < o.Samples)
 		}
 	}
 	return s

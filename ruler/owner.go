@@ -3,15 +3,12 @@ package ruler
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/barograph-db/barograph/ruler/alert"
-	"github.com/barograph-db/barograph/ruler/ledger"
-	"github.com/barograph-db/barograph/ruler/rules"
 	"github.com/barograph-db/barograph/storage/scope"
 )
 
@@ -42,34 +39,11 @@ func (u *runner) authorize(ctx context.Context, e *evaluation) context.Context {
 	return scope.WithUser(ctx, user)
 }
 
-func (e *evaluation) scope() *scope.Scope { return scopeOf(e.user) }
-
 func scopeOf(u *scope.User) *scope.Scope {
 	if u == nil {
 		return nil
 	}
 	return u.Scope
-}
-
-// skip takes the place of a rule's evaluation while its group is paused. Firing alerts are kept until they expire in
-// Alertmanager, so that a short pause resolves none. Pending alerts are dropped, since nothing confirms their condition.
-func (e *evaluation) skip(r *rules.Rule) {
-	e.out.Rules = append(e.out.Rules, ledger.Report{ID: r.ID})
-	e.after.series[r.ID] = e.before.series[r.ID]
-	e.after.alerts[r.ID] = slices.DeleteFunc(slices.Clone(e.before.alerts[r.ID]), func(a *alert.Alert) bool {
-		return a.State != alert.Firing || a.ValidUntil < e.at
-	})
-}
-
-// notify sends those alerts that the group's owner may have at this moment.
-func (u *runner) notify(all []Notice) {
-	user, ok := u.user(u.group.Owner)
-	if !ok {
-		return
-	}
-	if all = slices.DeleteFunc(all, func(n Notice) bool { return !containsAlert(scopeOf(user), n.Labels) }); len(all) > 0 {
-		u.opts.Notify(all)
-	}
 }
 
 // containsAlert reports whether an alert is in a scope. Matchers on the metric name apply to the name of its series.
@@ -106,27 +80,4 @@ func confine(s *scope.Scope, found []alert.Found) (err error) {
 		}
 	}
 	return nil
-}
-
-// prior returns the previous alerts of a rule, adapted to a scope that may have changed since. An active alert that only lacks
-// new forced labels continues with them. Other alerts outside the scope are dropped without being resolved.
-func (e *evaluation) prior(r *rules.Rule) []*alert.Alert {
-	s, before := e.scope(), e.before.alerts[r.ID]
-	outside := func(a *alert.Alert) bool { return !containsAlert(s, a.Labels) }
-	if s == nil || !slices.ContainsFunc(before, outside) {
-		return before
-	}
-	kept := slices.DeleteFunc(slices.Clone(before), outside)
-	for _, a := range before {
-		if !outside(a) || a.State == alert.Inactive {
-			continue
-		}
-		if ls, err := forceAlert(s, a.Labels); err == nil {
-			next := *a
-			next.Labels, next.LastSentAt, next.ValidUntil = ls, 0, 0
-			kept = append(kept, &next)
-		}
-	}
-	slices.SortStableFunc(kept, func(a, b *alert.Alert) int { return labels.Compare(a.Labels, b.Labels) })
-	return slices.CompactFunc(kept, func(a, b *alert.Alert) bool { return labels.Equal(a.Labels, b.Labels) })
 }

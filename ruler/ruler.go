@@ -25,12 +25,12 @@ type Ruler struct {
 	budget  *seriesBudget
 	// Global groups have turns of their own, so that a slow link delays no local group.
 	turns, globalTurns *turns
-	busy               busy
+	busy               busyClock
 	proposals          chan proposal
 	settings           atomic.Pointer[settings]
 	writers            atomic.Pointer[writers] // see globalWriters
 	successionCache    successionCache
-	claims             claims
+	reservations       reservations
 	attempts           attempts
 	isRunning          atomic.Bool
 	// Capacity 1: the settings have changed.
@@ -84,7 +84,7 @@ func New(opts Options, s Settings) (*Ruler, error) {
 		proposals: make(chan proposal, maxBatch), applied: make(chan struct{}, 1), filesApplied: make(chan struct{}, 1), parsed: map[text]*parsed{},
 		globalTurns: newTurns(opts.Concurrency), shares: map[shareKey]*turns{},
 	}
-	r.claims.bytes = map[string]int{}
+	r.reservations.bytes = map[string]int{}
 	r.budget = newSeriesBudget(opts.MaxRecordedBytes, r.metrics)
 	r.Apply(s)
 	return r, nil
@@ -159,7 +159,7 @@ func (r *Ruler) follow(ctx context.Context) {
 					<-u.done
 					r.metrics.forget(key)
 					if u.last != nil {
-						u.last.account.close()
+						u.last.env.account.close()
 					}
 				})
 			case g.Edit != u.edit:

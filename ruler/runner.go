@@ -4,10 +4,11 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/prometheus/prometheus/model/labels"
-	"github.com/prometheus/prometheus/promql"
 
 	"github.com/barograph-db/barograph/ruler/alert"
 	"github.com/barograph-db/barograph/ruler/arrival"
@@ -23,18 +24,17 @@ const outage = time.Minute
 // runner evaluates one version of a group under one lease.
 type runner struct {
 	*Ruler
-	group  *rules.Group
-	expand *alert.Expander
-	lease  uint64
-	edit   uint64
-	fresh  bool // the last evaluation was by another node, or by this one before a restart
+	group *rules.Group
+	env   *groupEnv
+	lease uint64
+	edit  uint64
+	fresh bool // the last evaluation was by another node, or by this one before a restart
 
-	at      int64 // last committed timestamp, 0 for none
-	since   int64 // time after which timestamps begin
-	backup  int64 // see ledger.Group.Restored
-	memory  memory
-	account *seriesAccount // of memory.series
-	told    time.Time      // when resend last repeated the alerts
+	at         int64      // last committed timestamp, 0 for none
+	state      groupState // after that timestamp
+	since      int64      // time after which timestamps begin
+	backup     int64      // see ledger.Group.Restored
+	lastResend time.Time  // see resendIfDue
 	// slow is the total duration of the latest evaluations in a row that each took longer than the interval.
 	slow time.Duration
 	// cheap is set if the last evaluation was; see turns.go.
@@ -47,18 +47,17 @@ type runner struct {
 
 	labelCheck labelCheck
 	unwritable unwritable
-	lossHolds  lossHolds
 
 	// added has the outputs of the group's new rules, for as long as they may have to end the series of removed ones.
 	added   map[output]bool
 	started time.Time
 
-	// madeUp is the time up to which skipped timestamps have been made up for at an active site. It is 0 before that is known.
-	madeUp int64
+	// backfilled is the time up to which skipped timestamps have been backfilled at an active site. It is 0 before that is known.
+	backfilled int64
 	// lacked is when an evaluation last found that such a site has samples to copy.
 	lacked time.Time
-	// seamClosed is set once nothing is left to record for the time of a promotion; see seam.go.
-	seamClosed bool
+	// promotionBackfilled is set once nothing is left to record for the time of a promotion.
+	promotionBackfilled bool
 
 	deferred int64 // see ledger.Group.Deferred
 	// recorders is the result of inputGroups for the groups that shape identifies, and inputs has their progress.
@@ -72,26 +71,41 @@ type runner struct {
 func (r *Ruler) newRunner(g *ledger.Group, p *parsed, before *runner) *runner {
 	u := &runner{
 		Ruler: r, group: p.group, lease: g.Lease, edit: g.Edit, at: g.At, since: g.Since, backup: g.Restored, deferred: g.Deferred,
-		expand:     r.expander(p.group, p.settings.ExternalLabels),
+		env:        r.newGroupEnv(p.group, p.settings.ExternalLabels),
+		state:      groupState{alerts: maps.Clone(g.Alerts), series: map[rules.ID]seriesSet{}, continueFrom: continuing(g)},
 		labelCheck: labelCheck{label: p.settings.RegionLabel, warned: map[rules.ID]bool{}},
-		memory:     r.remember(g, before),
-		account:    &seriesAccount{budget: r.budget},
 		started:    time.Now(),
-		lossHolds:  resumeLossHolds(g.Rules, r.opts.Clock.Now()),
 	}
+	u.env.lossHolds = resumeLossHolds(g.Rules, r.opts.Clock.Now())
 	u.cheap = g.At != 0 && wasCheap(g.Mode, min(g.Cost, g.Seconds), g.Seconds)
+
+	// The state that is only in memory survives an edit of the group.
 	if before != nil {
+		u.state.series, u.state.unwritten = before.state.series, before.state.unwritten
 		u.forced, u.relabelled = before.forced, before.relabelled
-		u.account, u.madeUp, u.lacked = before.account, before.madeUp, before.lacked
-		u.unwritable, u.seamClosed = before.unwritable, before.seamClosed
-		maps.Copy(u.lossHolds, before.lossHolds)
-		u.account.keep(u.group.Rules, u.memory.series) // Removed rules make room for new ones.
+		u.env.account, u.backfilled, u.lacked = before.env.account, before.backfilled, before.lacked
+		u.unwritable, u.promotionBackfilled = before.unwritable, before.promotionBackfilled
+		maps.Copy(u.env.lossHolds, before.env.lossHolds)
+		u.env.account.keep(u.group.Rules, u.state.series) // Removed rules make room for new ones.
 	}
-	if t := &r.opts.Takeover; t.concerns(u.at, u.since) { // What the ledger may have is of a time before the other cluster.
-		u.since, u.deferred, u.memory.alerts = max(u.since, t.At), 0, map[rules.ID][]*alert.Alert{}
+
+	// After a promotion, any state in the ledger dates from before the other cluster was the primary.
+	if t := &r.opts.Takeover; t.concerns(u.at, u.since) {
+		u.since, u.deferred, u.state.alerts = max(u.since, t.At), 0, map[rules.ID][]*alert.Alert{}
 	}
 	u.fresh = before == nil || before.fresh || before.lease != g.Lease
 	return u
+}
+
+// continuing returns groupState.continueFrom as the ledger has it.
+func continuing(g *ledger.Group) map[rules.ID]int64 {
+	all := map[rules.ID]int64{}
+	for i := range g.Rules {
+		if r := &g.Rules[i]; r.Continues != 0 {
+			all[r.ID] = r.Continues
+		}
+	}
+	return all
 }
 
 // run evaluates until ctx ends. An evaluation that has finished by then is still committed and its alerts are sent, until
@@ -107,6 +121,8 @@ func (u *runner) run(ctx, all context.Context) {
 		if back {
 			u.goBack(now)
 		}
+
+		// Once a backlog has arrived, the recording rules that were deferred catch up first.
 		view, _ := u.opts.Ledger.View()
 		backlog := view.Waiting()
 		if backlog == nil && u.deferred != 0 && u.at != 0 {
@@ -115,14 +131,18 @@ func (u *runner) run(ctx, all context.Context) {
 			}
 			continue
 		}
+
+		// Choose the next timestamp for which any rule has samples. While a backlog arrives, only alerting rules count.
 		first := u.next(now)
 		at := u.firstCovered(first, rules.Alerting, rules.Recording)
 		if backlog != nil {
 			at = u.firstCovered(at, rules.Alerting)
 		}
+
+		// Backfill until it is due, and then check that nothing has changed during the wait.
 		if backlog == nil {
-			u.closeSeam(ctx)
-			u.makeUpUntil(ctx, u.due(u.group, at))
+			u.backfillPromotion(ctx)
+			u.backfillUntil(ctx, u.due(u.group, at))
 		}
 		if !backoff.Sleep(ctx, u.opts.Clock.Until(u.due(u.group, at))) || !u.awaitRecorded(ctx, at) {
 			return
@@ -133,7 +153,9 @@ func (u *runner) run(ctx, all context.Context) {
 		if view, _ := u.opts.Ledger.View(); !u.mayRun(view, u.opts.Clock.Now()) || (view.Waiting() == nil) != (backlog == nil) {
 			continue // The process was suspended, or the backlog has arrived.
 		}
-		e := u.evaluation(at)
+
+		// An evaluation that goes ahead of a backlog defers its recording rules.
+		e := u.newEvaluation(modeRegular, at)
 		e.out.Back, e.out.Deferred, e.coverage.backlog = back, u.deferred, u.deferred != 0
 		if backlog != nil {
 			e.coverage.backlog, e.coverage.holdBefore = true, backlog.End
@@ -141,23 +163,45 @@ func (u *runner) run(ctx, all context.Context) {
 				e.out.Deferred = cmp.Or(u.deferred, first)
 			}
 		}
-		committed := u.evaluateInTurn(ctx, e) && u.commit(all, e)
+
+		committed := u.evaluate(ctx, e) && u.commit(all, e)
 		u.finish(e)
 		if !committed {
 			return
 		}
 		u.unwritable.observe(at, e.writeFailed)
-		if u.fresh { // Not earlier: a node that was away may wrongly consider itself responsible.
-			u.tellAgain()
+
+		// The previous node may have died before it sent its alerts. Only a commit proves that this one is responsible now.
+		if u.fresh {
+			u.resendAlerts()
 			u.fresh = false
 		}
 	}
 }
 
-// finish releases the memory of an evaluation that was committed or abandoned, except for the series that the next one needs.
-func (u *runner) finish(e *evaluation) {
-	e.release()
-	u.account.keep(u.group.Rules, u.memory.series)
+// observe updates the metrics with a finished evaluation, and notes how expensive the group is.
+func (u *runner) observe(e *evaluation, late time.Duration) {
+	ruleSeconds, samples := 0.0, 0
+	for i := range e.out.Rules {
+		ruleSeconds += e.out.Rules[i].Seconds
+		samples += e.out.Rules[i].Series
+	}
+	u.metrics.lateness.Observe(late.Seconds())
+	u.metrics.took.Observe(e.out.Seconds)
+	e.counts.interval.Set(u.group.Interval.Seconds())
+	e.counts.rules.Set(float64(len(u.group.Rules)))
+	e.counts.iterations.Inc()
+	e.counts.lastAt.Set(float64(e.at) / 1e3)
+	e.counts.lastDuration.Set(e.out.Seconds)
+	e.counts.lastRules.Set(ruleSeconds)
+	e.counts.lastSamples.Set(float64(samples))
+
+	u.cheap = wasCheap(u.group.Mode, e.out.Cost, e.out.Seconds)
+	if took := time.Duration(e.out.Seconds * float64(time.Second)); took > u.group.Interval {
+		u.slow += took
+	} else {
+		u.slow = 0
+	}
 }
 
 // catchUp continues from the ledger if that has advanced: a node that has just started may have begun before it had applied
@@ -165,7 +209,7 @@ func (u *runner) finish(e *evaluation) {
 func (u *runner) catchUp() {
 	view, _ := u.opts.Ledger.View()
 	if g := view.Group(u.group.Key); g != nil && g.Lease == u.lease && g.Edit == u.edit && g.At > u.at {
-		u.at, u.deferred, u.backup, u.memory.alerts, u.memory.continues = g.At, g.Deferred, g.Restored, maps.Clone(g.Alerts), continuing(g)
+		u.at, u.deferred, u.backup, u.state.alerts, u.state.continueFrom = g.At, g.Deferred, g.Restored, maps.Clone(g.Alerts), continuing(g)
 	}
 }
 
@@ -178,7 +222,7 @@ const setBack = time.Minute
 func (u *runner) goBack(now int64) {
 	u.opts.Logger.Warn("The last evaluation of a rule group is in the future, from a clock that ran ahead; continuing from now", "group", u.group.Key.String(),
 		"evaluated", time.UnixMilli(u.at).UTC())
-	u.memory.alerts = alert.SetBack(u.memory.alerts, u.at, u.group.Next(now))
+	u.state.alerts = alert.SetBack(u.state.alerts, u.at, u.group.Next(now))
 	u.at, u.since, u.deferred = u.group.At(now), 0, 0
 }
 
@@ -199,35 +243,6 @@ func (r *Ruler) due(g *rules.Group, at int64) time.Time {
 		begin = begin.Add(max(0, arrives-g.QueryOffset))
 	}
 	return begin.Add(beat - 1).Truncate(beat)
-}
-
-// tellAgain repeats the alerts of the ledger, since the previous node may have died before it sent them.
-func (u *runner) tellAgain() {
-	s := alert.Sending{At: u.at, Now: u.opts.Clock.Now().UnixMilli(), Interval: u.group.Interval, Resend: u.opts.Resend}
-	outages := u.outages()
-	covered := u.otherSite().outlasted(outages)
-	var all []Notice
-	for i := range u.group.Rules {
-		r := &u.group.Rules[i]
-		var told []*alert.Alert
-		for _, a := range u.memory.alerts[r.ID] {
-			if a.LastSentAt != 0 && (!covered || !unconfirmed(a, outages)) {
-				again := *a
-				again.ValidUntil = s.Valid()
-				told = append(told, &again)
-			}
-		}
-		all = append(all, u.notices(u.group, r, told)...)
-	}
-	u.notify(all)
-}
-
-// resend repeats the alerts at the usual interval while the alerting rules are not evaluated.
-func (u *runner) resend() {
-	if now := u.opts.Clock.Now(); now.Sub(u.told) >= u.opts.Resend {
-		u.tellAgain()
-		u.told = now
-	}
 }
 
 // tooSlow reports whether to skip timestamps because the group does not keep up with its interval. Evaluations that are slow
@@ -265,8 +280,8 @@ func (u *runner) next(now int64) int64 {
 	return next
 }
 
-// continues returns the time at which another cluster had the alerts that the next evaluation continues, or 0.
-func (u *runner) continues() int64 {
+// continueFrom returns the time at which another cluster had the alerts that the next evaluation continues, or 0.
+func (u *runner) continueFrom() int64 {
 	switch {
 	case u.backup != 0:
 		return u.backup
@@ -276,128 +291,88 @@ func (u *runner) continues() int64 {
 	return 0
 }
 
-func (u *runner) evaluation(at int64) *evaluation {
-	return &evaluation{
-		Ruler: u.Ruler, group: u.group, counts: u.metrics.group(u.group.Key), expand: u.expand, at: at, since: u.since, before: u.memory,
-		coverage: u.coverage(at), continues: u.continues(), needs: u.semaphores(u.group, u.cheap), account: u.account, lossHolds: u.lossHolds,
-		out: ledger.Evaluated{Owner: u.group.Owner, Namespace: u.group.Key.Namespace, Name: u.group.Key.Name, Lease: u.lease, Edit: u.edit},
-	}
-}
-
-// evaluate must be called with a turn, and ends it.
-func (u *runner) evaluate(ctx context.Context, e *evaluation) {
-	late := u.opts.Clock.Since(u.due(u.group, e.at))
-	ctx = promql.NewOriginContext(u.authorize(ctx, e), map[string]any{ // For the query log, as in Prometheus.
-		"ruleGroup": map[string]string{"file": u.group.Namespace, "name": rules.Shorten(u.group.Name)},
-	})
-	if u.cheap {
-		ctx = u.opts.Limits.MarkCheap(ctx)
-	}
-	if u.fresh && !e.out.Paused {
-		u.recall(ctx, e.user)
-		e.entered = e.busy.add(0) // Waiting is not part of the cost.
-	}
-	e.replaced = u.replacements()
-	e.run(ctx)
-	e.leave()
-	u.checkRegionLabel(ctx, e)
-	if ctx.Err() != nil || e.out.Paused {
+// notify sends the alerts of the group's rules, as far as its owner may have them at this moment.
+func (u *runner) notify(alerts map[rules.ID][]*alert.Alert) {
+	user, ok := u.user(u.group.Owner)
+	if !ok {
 		return
 	}
-	u.finishReplacements(e)
-	u.cheap = wasCheap(u.group.Mode, e.out.Cost, e.out.Seconds)
-	u.metrics.lateness.Observe(late.Seconds())
-	u.metrics.took.Observe(e.out.Seconds)
-	e.counts.interval.Set(u.group.Interval.Seconds())
-	e.counts.rules.Set(float64(len(u.group.Rules)))
-	e.counts.iterations.Inc()
-	e.counts.lastAt.Set(float64(e.at) / 1e3)
-	e.counts.lastDuration.Set(e.out.Seconds)
-	e.counts.lastRules.Set(e.ruleSeconds())
-	e.counts.lastSamples.Set(float64(e.samples))
-	if took := time.Duration(e.out.Seconds * float64(time.Second)); took > u.group.Interval {
-		u.slow += took
-	} else {
-		u.slow = 0
+
+	var all []Notice
+	for i := range u.group.Rules {
+		r := &u.group.Rules[i]
+		all = append(all, u.notices(u.group, r, alerts[r.ID])...)
+	}
+	all = slices.DeleteFunc(all, func(n Notice) bool { return !containsAlert(scopeOf(user), n.Labels) })
+	if len(all) > 0 {
+		u.opts.Notify(all)
 	}
 }
 
-// commit proposes the evaluation, and sends the alerts that are due. It retries until the result is known, and returns false
-// if this runner is no longer responsible for the group.
-func (u *runner) commit(ctx context.Context, e *evaluation) bool {
-	e.fit(ctx)
-	e.keepReserve(ctx)
-	defer e.claimRoom(0)
-	for failures := 1; ; failures++ {
-		verdict, err := u.propose(ctx, u.due(u.group, e.at), &e.out)
-		switch {
-		case err != nil: // It may have been committed: then the next verdict is Done, since no other node has the lease.
-		case verdict == ledger.Full:
-			u.opts.Logger.Warn("No room for all alerts of a rule group; leaving out new ones", "group", u.group.Key.String(), "at", time.UnixMilli(e.at).UTC())
-			e.giveWay(ctx)
-		case verdict == ledger.Done && u.behind(ctx, e):
-			return true
-		case verdict == ledger.Taken || verdict == ledger.Done:
-			u.at, u.deferred, u.memory = e.at, e.out.Deferred, e.after
-			if !e.out.Paused {
-				u.backup = 0
-				u.notify(e.toSend())
+// notices converts alerts to messages.
+func (r *Ruler) notices(g *rules.Group, rule *rules.Rule, alerts []*alert.Alert) []Notice {
+	out := make([]Notice, len(alerts))
+	allRegions := len(alerts) > 0 && r.readsAllRegions(g, rule)
+	for i, a := range alerts {
+		out[i] = Notice{
+			Labels: a.Labels, Annotations: a.Annotations, StartsAt: a.FiredAt, EndsAt: a.ValidUntil,
+			Expr: rule.Query(), LinkID: LinkID(g.Owner, a.Labels), AllRegions: allRegions,
+		}
+		if a.ResolvedAt != 0 {
+			out[i].EndsAt = a.ResolvedAt
+		}
+	}
+	return out
+}
+
+// resendAlerts sends the committed alerts again that have been sent before.
+func (u *runner) resendAlerts() {
+	s := alert.Sending{At: u.at, Now: u.opts.Clock.Now().UnixMilli(), Interval: u.group.Interval, Resend: u.opts.Resend}
+	outages := u.outages()
+
+	// The other active site may have resolved the alerts that this one has merely kept through an outage.
+	otherSends := u.otherSite().outlasted(outages)
+	due := map[rules.ID][]*alert.Alert{}
+	for id, alerts := range u.state.alerts {
+		for _, a := range alerts {
+			if a.LastSentAt != 0 && (!otherSends || !unconfirmed(a, outages)) {
+				again := *a
+				again.ValidUntil = s.Valid()
+				due[id] = append(due[id], &again)
 			}
-			return true
-		default:
-			u.logStop(verdict)
-			return false
 		}
-		if !backoff.Sleep(ctx, retryBackoff.Delay(failures)) {
-			return false
-		}
+	}
+	u.notify(due)
+}
+
+// resendIfDue repeats the alerts at the usual interval while the alerting rules are not evaluated.
+func (u *runner) resendIfDue() {
+	if now := u.opts.Clock.Now(); now.Sub(u.lastResend) >= u.opts.Resend {
+		u.resendAlerts()
+		u.lastResend = now
 	}
 }
 
-// commitDeferred is commit for the progress of deferred recording rules.
-func (u *runner) commitDeferred(ctx context.Context, out *ledger.Evaluated) bool {
-	for failures := 1; ; failures++ {
-		switch verdict, err := u.propose(ctx, time.Time{}, out); {
-		case err != nil:
-		case verdict == ledger.Done:
-			u.deferred = out.Deferred
-			return true
-		default:
-			u.logStop(verdict)
-			return false
+// resendInBackground repeats the alerts at the usual interval during an evaluation, until ctx ends or stop is called.
+func (u *runner) resendInBackground(ctx context.Context) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var resending sync.WaitGroup
+	resending.Go(func() {
+		tick := time.NewTicker(u.opts.Resend)
+		defer tick.Stop()
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case <-tick.C:
+			}
+			if view, _ := u.opts.Ledger.View(); u.mayRun(view, u.opts.Clock.Now()) { // Otherwise another node may have the group.
+				u.resendAlerts()
+			}
 		}
-		if !backoff.Sleep(ctx, retryBackoff.Delay(failures)) {
-			return false
-		}
-	}
-}
-
-func (u *runner) logStop(verdict ledger.Verdict) {
-	u.opts.Logger.Info("Stopped evaluating a rule group: it was assigned to another node, or it has changed", "group", u.group.Key.String(), "err", string(verdict))
-}
-
-// caughtUp is how long a node may take to apply all committed commands.
-const caughtUp = 10 * time.Second
-
-// behind is called if an evaluation was committed before. It reports whether this node did so before a restart, with newer
-// state: then the runner continues from that state. Otherwise it was this very evaluation, whose answer was lost.
-func (u *runner) behind(ctx context.Context, e *evaluation) bool {
-	ctx, cancel := context.WithTimeout(ctx, caughtUp)
-	defer cancel()
-	for {
-		view, changed := u.opts.Ledger.View()
-		switch g := view.Group(u.group.Key); {
-		case g == nil || g.Lease != u.lease || g.Edit != u.edit || g.At == e.at:
-			return false // The next proposal tells which node has the group.
-		case g.At > e.at:
-			u.at, u.deferred, u.backup = g.At, g.Deferred, g.Restored
-			u.memory = memory{alerts: maps.Clone(g.Alerts), series: e.after.series, continues: continuing(g)}
-			return true
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			return false
-		}
+	})
+	return func() {
+		cancel()
+		resending.Wait()
 	}
 }

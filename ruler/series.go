@@ -1,6 +1,7 @@
 package ruler
 
 import (
+	"context"
 	"fmt"
 	"sync"
 
@@ -118,4 +119,43 @@ func (a *seriesAccount) addLocked(n int64) {
 	b.mu.used += n
 	b.mu.byUser[a.user] += n
 	b.held.Set(float64(b.mu.used))
+}
+
+// recoverSeries finds the series that the last evaluation wrote: from the alerts, and by evaluating recording rules again. Series
+// that it can't find are not marked stale, and end by themselves.
+func (u *runner) recoverSeries(ctx context.Context, owner *scope.User) {
+	if u.at == 0 {
+		return
+	}
+	e := u.newEvaluation(modeRegular, u.at)
+	if u.deferred != 0 {
+		e.at = u.group.At(u.deferred - 1)
+	}
+	e.user = owner
+	defer u.finish(e)
+
+	missing := false
+	for i := range u.group.Rules {
+		r := &u.group.Rules[i]
+		if r.Kind == rules.Alerting {
+			u.state.series[r.ID] = seriesOf(e.alertSamples(r, u.state.alerts[r.ID]))
+			continue
+		}
+		if missing { // Each further rule might wait for the same region.
+			continue
+		}
+		reevaluate := func(ctx context.Context) error {
+			vector, err := e.query(ctx, r.Query(), e.queryTime())
+			if err != nil {
+				return err
+			}
+			_, series, err := e.recordedSamples(r, vector)
+			if err == nil {
+				u.state.series[r.ID] = series
+			}
+			return err
+		}
+		err := e.attempt(ctx, func(ctx context.Context) error { return e.catchPanic(ctx, r, reevaluate) })
+		missing = missesRegion(err)
+	}
 }

@@ -15,11 +15,8 @@ import (
 // Standalone evaluates one group without a cluster: nothing is replicated or sent, and alerts are only in memory. Unit tests of
 // rules use it, so that they run the same code as nodes. It is not safe for concurrent use.
 type Standalone struct {
-	ruler   *Ruler
-	group   *rules.Group
-	expand  *alert.Expander
-	before  memory
-	account *seriesAccount
+	env   *groupEnv
+	state groupState
 }
 
 // NewStandalone returns a Standalone that has evaluated nothing yet. Of the options it needs Queries and Append, and ignores those that
@@ -28,8 +25,8 @@ func NewStandalone(g *rules.Group, external labels.Labels, opts Options) *Standa
 	opts.EnsureDefaults()
 	opts.Templates.EnsureDefaults()
 	r := &Ruler{opts: opts, metrics: newMetrics(opts.Registerer)}
-	account := &seriesAccount{budget: newSeriesBudget(opts.MaxRecordedBytes, r.metrics)}
-	return &Standalone{ruler: r, group: g, expand: r.expander(g, external), account: account}
+	r.budget = newSeriesBudget(opts.MaxRecordedBytes, r.metrics)
+	return &Standalone{env: r.newGroupEnv(g, external)}
 }
 
 // QueryFunc evaluates an expression at a time in Unix milliseconds. It implements Queries for a store that can do nothing else, such
@@ -65,24 +62,21 @@ func (e *RuleError) Error() string { return fmt.Sprintf("rule %s: %s", e.Rule.Na
 // Evaluate evaluates the group at a time in Unix milliseconds, which must be after the previous one. A rule with an error
 // keeps its state.
 func (s *Standalone) Evaluate(ctx context.Context, at int64) (failed []*RuleError) {
-	e := &evaluation{Ruler: s.ruler, group: s.group, counts: s.ruler.metrics.group(s.group.Key), expand: s.expand, at: at, before: s.before, account: s.account}
-	if e.enter(ctx) {
-		defer e.leave()
-	}
+	e := &evaluation{groupEnv: s.env, counts: s.env.metrics.group(s.env.group.Key), at: at, before: s.state}
 	defer e.release()
 	e.run(ctx)
-	s.before = e.after
-	s.account.keep(s.group.Rules, s.before.series)
+	s.state = e.after
+	s.env.account.keep(s.env.group.Rules, s.state.series)
 	for i, report := range e.out.Rules {
 		if report.Err != "" {
-			failed = append(failed, &RuleError{Rule: &s.group.Rules[i], Text: report.Err})
+			failed = append(failed, &RuleError{Rule: &s.env.group.Rules[i], Text: report.Err})
 		}
 	}
 	return failed
 }
 
 // Group returns the group.
-func (s *Standalone) Group() *rules.Group { return s.group }
+func (s *Standalone) Group() *rules.Group { return s.env.group }
 
 // Alerts returns the alerts of a rule after the last evaluation.
-func (s *Standalone) Alerts(id rules.ID) []*alert.Alert { return s.before.alerts[id] }
+func (s *Standalone) Alerts(id rules.ID) []*alert.Alert { return s.state.alerts[id] }

@@ -8,9 +8,7 @@ import (
 
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
-	"github.com/prometheus/prometheus/model/value"
 
-	"github.com/barograph-db/barograph/ruler/alert"
 	"github.com/barograph-db/barograph/ruler/arrival"
 	"github.com/barograph-db/barograph/ruler/ledger"
 	"github.com/barograph-db/barograph/ruler/rules"
@@ -20,7 +18,7 @@ import (
 // has just restarted:
 //
 //  1. The leader records an outage that begins at the other cluster's last evaluations.
-//  2. Before a group waits for the samples of that outage, it commits the other cluster's alerts (inherit.go) in place of any
+//  2. Before a group waits for the samples of that outage, it commits the other cluster's alerts (forstate.go) in place of any
 //     that it has from an earlier time as the primary. Its recording rules are deferred from their last results on.
 
 // Takeover is the moment when a cluster began to evaluate rules in place of another one. It is zero if there was none.
@@ -91,14 +89,15 @@ func (u *runner) takeOver(ctx, all context.Context) bool {
 
 	// The other cluster's alerts may have ended since, so a group that was added later continues only those that it finds.
 	if o := t.outageIn(view); g.At == 0 && (o == nil || g.Since > o.End+assignmentTimeout.Milliseconds()) {
-		u.memory.alerts = g.Alerts
+		u.state.alerts = g.Alerts
 		return true
 	}
 
-	e := u.evaluation(u.since)
+	// The inherited alerts are committed as changes of those that the ledger has, which the runner has already dropped.
+	e := u.newEvaluation(modeInherit, u.since)
 	defer u.finish(e)
-	e.inherits, e.before.alerts = true, g.Alerts
-	if !e.enter(ctx) {
+	e.before.alerts = g.Alerts
+	if !e.turn.acquire(ctx) {
 		return false
 	}
 	ctx = u.authorize(ctx, e)
@@ -106,7 +105,8 @@ func (u *runner) takeOver(ctx, all context.Context) bool {
 	if records(u.group) && !e.out.Paused {
 		e.out.Deferred = u.group.Next(e.lastRecorded(ctx))
 	}
-	e.leave()
+	e.turn.release()
+	e.out.Cost = e.turn.cost
 	return ctx.Err() == nil && u.commit(all, e)
 }
 
@@ -141,29 +141,6 @@ func (e *evaluation) lastRecorded(ctx context.Context) int64 {
 	}
 	// Newer samples may belong to an unfinished evaluation, or to another writer.
 	return min(newest, t.evaluated())
-}
-
-// omitMerged removes the samples for the time of an outage whose series already have a result for that interval. The former primary
-// may have gone on evaluating, and its results may have been merged while this cluster was waiting for senders. Those of
-// another active site fill holes.
-func (e *evaluation) omitMerged(ctx context.Context, res *result) error {
-	madeUp := e.makesUp || slices.ContainsFunc(e.coverage.away, func(s alert.Span) bool { return e.queryTime() <= s.To })
-	if e.opts.Takeover.At == 0 && !e.opts.Sites.Paired() || !madeUp || len(res.samples) == 0 {
-		return nil
-	}
-
-	// Its timestamps differ from this cluster's by at most half an interval, while the previous evaluation is a whole one away.
-	radius := e.group.Interval.Milliseconds() / 2
-	stored, err := e.last(ctx, labels.FromStrings(model.MetricNameLabel, res.rule.Name), e.queryTime()-radius, e.queryTime()+radius)
-	if err != nil {
-		return err
-	}
-	merged := seriesOf(stored).all
-	res.samples = slices.DeleteFunc(res.samples, func(s Sample) bool {
-		_, found := merged[s.Labels]
-		return found && !value.IsStaleNaN(s.Value)
-	})
-	return nil
 }
 
 // mayTakeOver reports whether the ledger has the takeover and the group's current text. Rule files that the ledger rejects are

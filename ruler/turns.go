@@ -2,6 +2,7 @@ package ruler
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/barograph-db/barograph/ruler/rules"
@@ -45,58 +46,82 @@ func (r *Ruler) share(g *rules.Group) *turns {
 	return r.shares[k]
 }
 
-// semaphores returns what an evaluation of a group must hold. All acquire them in this order, so none can block another for good.
-func (r *Ruler) semaphores(g *rules.Group, cheap bool) (needed []semaphore) {
-	add := func(t *turns) {
+// turn is the right of one evaluation to run. The evaluation releases it while it waits, and acquires it again afterwards. The zero
+// value never has to wait.
+type turn struct {
+	// needs has the semaphores to hold. All turns acquire them in the same order, so none can block another for good.
+	needs []semaphore
+	held  bool
+
+	// clock is nil for a global group. That has no cost, since it mostly waits for links, and a slow link is no reason to move
+	// groups between nodes.
+	clock *busyClock
+	since time.Duration // reading of the clock from which the cost is yet to be counted
+	cost  float64       // seconds on the clock, up to the last release
+}
+
+// newTurn returns the turn for an evaluation of a group. It is not held yet.
+func (r *Ruler) newTurn(g *rules.Group, cheap bool) (t turn) {
+	need := func(of *turns) {
 		switch {
 		case !cheap:
-			needed = append(needed, t.expensive)
+			t.needs = append(t.needs, of.expensive)
 		case records(g):
-			needed = append(needed, t.recording)
+			t.needs = append(t.needs, of.recording)
 		}
-		needed = append(needed, t.all)
+		t.needs = append(t.needs, of.all)
 	}
 
 	if g.Owner != "" {
-		add(r.share(g))
+		need(r.share(g))
 	}
 	if g.Mode.IsGlobal() {
-		add(r.globalTurns)
+		need(r.globalTurns)
 	} else {
-		add(r.turns)
+		need(r.turns)
+		t.clock = &r.busy
 	}
-	return needed
+	return t
 }
 
-// enter waits for a turn, and returns false when ctx has ended. During its turn a local group counts on the busy clock. A
-// global one has no cost, since it mostly waits for links, and a slow link is no reason to move groups between nodes.
-func (e *evaluation) enter(ctx context.Context) bool {
-	for i, s := range e.needs {
+// acquire waits for the turn, unless it is held. It returns false if ctx ends first.
+func (t *turn) acquire(ctx context.Context) bool {
+	if t.held {
+		return true
+	}
+	for i, s := range t.needs {
 		select {
 		case s <- struct{}{}:
 		case <-ctx.Done():
-			releaseAll(e.needs[:i])
+			releaseAll(t.needs[:i])
 			return false
 		}
 	}
 
-	e.hasTurn = true
-	if !e.group.Mode.IsGlobal() {
-		e.entered = e.busy.add(1)
+	t.held = true
+	if t.clock != nil {
+		t.since = t.clock.add(1)
 	}
 	return true
 }
 
-// leave ends the turn, if there is one.
-func (e *evaluation) leave() {
-	if !e.hasTurn {
+// release ends the turn, if it is held.
+func (t *turn) release() {
+	if !t.held {
 		return
 	}
-	if !e.group.Mode.IsGlobal() {
-		e.out.Cost += (e.busy.add(-1) - e.entered).Seconds()
+	if t.clock != nil {
+		t.cost += (t.clock.add(-1) - t.since).Seconds()
 	}
-	e.hasTurn = false
-	releaseAll(e.needs)
+	t.held = false
+	releaseAll(t.needs)
+}
+
+// restartClock leaves the time since acquire out of the cost.
+func (t *turn) restartClock() {
+	if t.clock != nil {
+		t.since = t.clock.add(0)
+	}
 }
 
 func releaseAll(held []semaphore) {
@@ -111,4 +136,25 @@ func wasCheap(mode rules.Mode, cost, seconds float64) bool {
 		cost = seconds
 	}
 	return cost < cheapCost.Seconds()
+}
+
+// busyClock shares a node's time among concurrent evaluations: while n of them run, it advances at 1/n of real time. So
+// the durations of all evaluations add up to the time in which at least one ran.
+type busyClock struct {
+	mu      sync.Mutex
+	running int
+	last    time.Time // last change of the number
+	clock   time.Duration
+}
+
+// add changes the number of running evaluations, and returns the reading of the clock.
+func (b *busyClock) add(n int) time.Duration {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	now := time.Now()
+	if b.running > 0 {
+		b.clock += now.Sub(b.last) / time.Duration(b.running)
+	}
+	b.running, b.last = b.running+n, now
+	return b.clock
 }

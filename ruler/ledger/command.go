@@ -120,8 +120,8 @@ type Evaluated struct {
 	// Deferred is the new Group.Deferred. If At is the group's last timestamp, nothing else changes, and the verdict is Done, as it
 	// is on older nodes, which ignore the field.
 	Deferred int64 `json:"deferred,omitempty"`
-	// MadeUp, if set, is the new Group.MadeUp, and nothing else changes. At is 0 then, so the verdict is Done on older nodes too.
-	MadeUp int64 `json:"made_up,omitempty"`
+	// Backfilled, if set, is the new Group.Backfilled, and nothing else changes. At is 0 then, so the verdict is Done on older nodes too.
+	Backfilled int64 `json:"made_up,omitempty"`
 }
 
 // Report is the outcome of a rule's evaluation.

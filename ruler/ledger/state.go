@@ -173,9 +173,9 @@ func (s *State) evaluated(e *Evaluated) Verdict {
 		return Replaced
 	case g.Edit != e.Edit:
 		return Edited
-	case e.MadeUp != 0:
+	case e.Backfilled != 0:
 		next := *g
-		next.MadeUp = e.MadeUp
+		next.Backfilled = e.Backfilled
 		s.put(k, &next)
 		return Done
 	case e.At == g.At && g.Deferred != 0 && (e.Deferred == 0 || e.Deferred > g.Deferred):
@@ -281,8 +281,8 @@ type Record struct {
 	Restored int64 `json:"restored,omitempty"`
 	// Deferred needs none either.
 	Deferred int64 `json:"deferred,omitempty"`
-	// Nor does MadeUp. A node that ignores it makes up for its groups in any order.
-	MadeUp int64 `json:"made_up,omitempty"`
+	// Nor does Backfilled. A node that ignores it backfills its groups in any order.
+	Backfilled int64 `json:"made_up,omitempty"`
 
 	// Since version 3.
 	Paused bool `json:"paused,omitempty"`
@@ -293,7 +293,7 @@ func (g *Group) Record() *Record {
 	r := &Record{
 		Source: g.Source(), Origin: g.Origin, Edit: g.Edit,
 		Node: g.Node, Lease: g.Lease, Since: g.Since, At: g.At, Began: g.Began, Seconds: g.Seconds, Cost: g.Cost, Rules: g.Rules,
-		Restored: g.Restored, Deferred: g.Deferred, MadeUp: g.MadeUp, Paused: g.Paused,
+		Restored: g.Restored, Deferred: g.Deferred, Backfilled: g.Backfilled, Paused: g.Paused,
 	}
 	for id, alerts := range g.Alerts {
 		c, _ := Changes(nil, alerts)
@@ -308,7 +308,7 @@ func (r *Record) group() *Group {
 	g := &Group{
 		Key: r.Key(), Origin: r.Origin, YAML: r.YAML, Mode: r.Mode, Edit: r.Edit,
 		Node: r.Node, Lease: r.Lease, Since: r.Since, At: r.At, Began: r.Began, Seconds: r.Seconds, Cost: r.Cost, Rules: r.Rules,
-		Restored: r.Restored, Deferred: r.Deferred, MadeUp: r.MadeUp, Paused: r.Paused, Alerts: map[rules.ID][]*alert.Alert{},
+		Restored: r.Restored, Deferred: r.Deferred, Backfilled: r.Backfilled, Paused: r.Paused, Alerts: map[rules.ID][]*alert.Alert{},
 	}
 	for i := range r.Alerts {
 		g.Alerts[r.Alerts[i].Rule] = r.Alerts[i].with(nil)

@@ -42,8 +42,8 @@ type Group struct {
 	// Deferred is the first timestamp that the recording rules lack, because the alerting rules went ahead of them while a backlog
 	// arrived. They lack all timestamps from there to At. It is 0 if they lack none.
 	Deferred int64
-	// MadeUp is the time up to which the recording rules have made up for the timestamps that an active site has skipped.
-	MadeUp int64
+	// Backfilled is the time up to which the recording rules have backfilled the timestamps that an active site has skipped.
+	Backfilled int64
 
 	// At is the last evaluated timestamp, in Unix milliseconds, 0 for none.
 	At      int64

@@ -12,7 +12,7 @@ import (
 // One group runs for 8 s, and another one for 4 s of that time: they take 6 s and 2 s of the node's time.
 func TestBusyTimeIsShared(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		var b busy
+		var b busyClock
 		time.Sleep(time.Second)
 		first := b.add(1)
 		time.Sleep(2 * time.Second)
