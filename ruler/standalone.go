@@ -2,9 +2,11 @@ package ruler
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/prometheus/prometheus/model/labels"
+	"github.com/prometheus/prometheus/promql"
 
 	"github.com/barograph-db/barograph/ruler/alert"
 	"github.com/barograph-db/barograph/ruler/rules"
@@ -13,22 +15,41 @@ import (
 // Standalone evaluates one group without a cluster: nothing is replicated or sent, and alerts are only in memory. Unit tests of
 // rules use it, so that they run the same code as nodes. It is not safe for concurrent use.
 type Standalone struct {
-	ruler   *Ruler
-	group   *rules.Group
-	expand  *alert.Expander
-	before  memory
-	account *seriesAccount
+	env   *groupEnv
+	state groupState
 }
 
-// NewStandalone returns a Standalone that has evaluated nothing yet. Of the options it needs Query and Append, and ignores those that
+// NewStandalone returns a Standalone that has evaluated nothing yet. Of the options it needs Queries and Append, and ignores those that
 // concern other nodes.
 func NewStandalone(g *rules.Group, external labels.Labels, opts Options) *Standalone {
 	opts.EnsureDefaults()
 	opts.Templates.EnsureDefaults()
 	r := &Ruler{opts: opts, metrics: newMetrics(opts.Registerer)}
-	account := &seriesAccount{budget: newSeriesBudget(opts.MaxRecordedBytes, r.metrics)}
-	return &Standalone{ruler: r, group: g, expand: r.expander(g, external), account: account}
+	r.budget = newSeriesBudget(opts.MaxRecordedBytes, r.metrics)
+	return &Standalone{env: r.newGroupEnv(g, external)}
 }
+
+// QueryFunc evaluates an expression at a time in Unix milliseconds. It implements Queries for a store that can do nothing else, such
+// as that of a unit test.
+type QueryFunc func(ctx context.Context, expr string, at int64) (promql.Vector, error)
+
+// Query calls f.
+func (f QueryFunc) Query(ctx context.Context, expr string, at int64) (promql.Vector, error) {
+	return f(ctx, expr, at)
+}
+
+// QueryGlobal fails, since there are no other regions.
+func (QueryFunc) QueryGlobal(context.Context, string, int64, GlobalQuery) (promql.Vector, error) {
+	return nil, errors.New("global rules are not supported")
+}
+
+// Last finds nothing, so no alert continues from stored samples.
+func (QueryFunc) Last(context.Context, labels.Labels, int64, int64) ([]Sample, error) {
+	return nil, nil
+}
+
+// HasLabel returns true, so no rule gets a warning about the region label.
+func (QueryFunc) HasLabel(context.Context, string, string) (bool, error) { return true, nil }
 
 // RuleError says why a rule could not be evaluated.
 type RuleError struct {
@@ -41,24 +62,21 @@ func (e *RuleError) Error() string { return fmt.Sprintf("rule %s: %s", e.Rule.Na
 // Evaluate evaluates the group at a time in Unix milliseconds, which must be after the previous one. A rule with an error
 // keeps its state.
 func (s *Standalone) Evaluate(ctx context.Context, at int64) (failed []*RuleError) {
-	e := &evaluation{Ruler: s.ruler, group: s.group, counts: s.ruler.metrics.group(s.group.Key), expand: s.expand, at: at, before: s.before, account: s.account}
-	if e.enter(ctx) {
-		defer e.leave()
-	}
+	e := &evaluation{groupEnv: s.env, counts: s.env.metrics.group(s.env.group.Key), at: at, before: s.state}
 	defer e.release()
 	e.run(ctx)
-	s.before = e.after
-	s.account.keep(s.group.Rules, s.before.series)
+	s.state = e.after
+	s.env.account.keep(s.env.group.Rules, s.state.series)
 	for i, report := range e.out.Rules {
 		if report.Err != "" {
-			failed = append(failed, &RuleError{Rule: &s.group.Rules[i], Text: report.Err})
+			failed = append(failed, &RuleError{Rule: &s.env.group.Rules[i], Text: report.Err})
 		}
 	}
 	return failed
 }
 
 // Group returns the group.
-func (s *Standalone) Group() *rules.Group { return s.group }
+func (s *Standalone) Group() *rules.Group { return s.env.group }
 
 // Alerts returns the alerts of a rule after the last evaluation.
-func (s *Standalone) Alerts(id rules.ID) []*alert.Alert { return s.before.alerts[id] }
+func (s *Standalone) Alerts(id rules.ID) []*alert.Alert { return s.state.alerts[id] }

@@ -24,8 +24,8 @@ func TestPanicInARuleIsLoggedOnceAndNotRetried(t *testing.T) {
 	require.NoError(t, err)
 	var log strings.Builder
 	s := ruler.NewStandalone(g, labels.EmptyLabels(), ruler.Options{
-		Query:  func(context.Context, string, int64) (promql.Vector, error) { panic(injectedPanic) },
-		Logger: slog.New(slog.NewTextHandler(&log, nil)),
+		Queries: ruler.QueryFunc(func(context.Context, string, int64) (promql.Vector, error) { panic(injectedPanic) }),
+		Logger:  slog.New(slog.NewTextHandler(&log, nil)),
 	})
 
 	failed := s.Evaluate(t.Context(), 0)
@@ -41,7 +41,7 @@ func TestPanicFailsOnlyItsRule(t *testing.T) {
 		f := newFleet(t, 2, "- {name: g, interval: 5s, rules: [{record: broken, expr: bug}, {record: fine, expr: always}]}\n")
 		f.answers["bug"] = func(int64) (promql.Vector, error) { panic(injectedPanic) }
 		f.answers["always"] = always(one(1))
-		f.edit = func(o *ruler.Options) {
+		f.edit = func(o *options) {
 			o.Last = func(context.Context, labels.Labels, int64, int64) ([]ruler.Sample, error) { panic(injectedPanic) }
 		}
 		f.startAll()
@@ -54,5 +54,38 @@ func TestPanicFailsOnlyItsRule(t *testing.T) {
 		require.Empty(t, view.Groups[0].Rules[1].Err)
 		recorded := f.timestamps(`{__name__="fine", instance="a"}`)
 		require.Greater(t, len(recorded), 20)
+	})
+}
+
+func TestGroupThatIgnoresItsTimeoutIsOverdue(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const timeout = time.Minute
+		f := newFleet(t, 1,
+			"- {name: stuck, interval: 5s, rules: [{record: a, expr: hangs}]}\n",
+			"- {name: fine, interval: 5s, rules: [{record: b, expr: always}]}\n")
+		began, release := make(chan struct{}, 1), make(chan struct{})
+		f.answers["always"] = always(one(1))
+		f.answers["hangs"] = func(int64) (promql.Vector, error) {
+			select {
+			case began <- struct{}{}:
+			default:
+			}
+			<-release
+			return nil, nil
+		}
+		f.edit = func(o *options) { o.Timeout, o.Concurrency = timeout, 4 }
+		f.startAll()
+
+		<-began
+		time.Sleep(timeout + time.Second)
+		justAfterTimeout := f.nodes[0].Overdue()
+		time.Sleep(10 * time.Second)
+		later := f.nodes[0].Overdue()
+		close(release)
+		time.Sleep(time.Second)
+
+		require.Empty(t, justAfterTimeout)
+		require.Equal(t, []rules.Key{{Namespace: "rules.yml", Name: "stuck"}}, later)
+		require.Empty(t, f.nodes[0].Overdue())
 	})
 }
