@@ -133,7 +133,8 @@ func (k *Keeper) lead(ctx context.Context, r record) (err error) {
 	next := r
 	switch number := r.History.Current().Number; {
 	case r.Announced != number:
-		if next.Announced = number; k.opts.Announce != nil {
+		next.Announced = number
+		if k.opts.Announce != nil {
 			err = k.opts.Announce(ctx, r.History.Latest())
 		}
 	case r.Pending != nil && r.Pending.Effects == nil && time.Since(k.previewed) > tickInterval:
