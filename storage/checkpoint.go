@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/klauspost/compress/zstd"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/barograph-db/barograph/storage/base/zstdpool"
 	"github.com/barograph-db/barograph/storage/head"
@@ -98,40 +97,12 @@ func (db *DB) checkpoint(ctx context.Context, segment uint64, records func(emit 
 	return nil
 }
 
-// loading loads the records of a checkpoint concurrently; each has series of its own.
-type loading struct {
-	db      *DB
-	head    *head.Head
-	group   errgroup.Group
-	buffers chan *buffers
-}
-
-type buffers struct{ packed, record []byte }
-
-func (db *DB) newLoading(h *head.Head) *loading {
-	l := &loading{db: db, head: h, buffers: make(chan *buffers, db.replayWorkers())}
-	for range cap(l.buffers) {
-		l.buffers <- &buffers{}
+// settleLog ensures that the log has no samples that are in these parts, so that no replay needs their marks.
+func (db *DB) settleLog(ctx context.Context, parts []*part) error {
+	for _, p := range parts {
+		if p.Meta().FlushedSegment > db.maintenance.checkpointed {
+			return db.checkpointLocked(ctx)
+		}
 	}
-	return l
+	return nil
 }
-
-// record loads a record, which it copies.
-func (l *loading) record(packed []byte, keep func(t int64) bool) {
-	b := <-l.buffers
-	b.packed = append(b.packed[:0], packed...)
-	l.group.Go(func() (err error) {
-		b.record, err = UnpackCheckpoint(b.record[:0], b.packed)
-		if err == nil {
-			err = l.head.LoadCheckpoint(b.record, keep)
-		}
-		if err != nil {
-			l.db.skipUndecodable()
-		}
-		l.db.helpSpill()
-		l.buffers <- b
-		return nil
-	})
-}
-
-func (l *loading) wait() { _ = l.group.Wait() }

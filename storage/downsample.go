@@ -266,6 +266,28 @@ func (db *DB) flushAndDownsample(ctx context.Context, job downsampleJob, now fun
 	return nil
 }
 
+// rebuildDays rewrites one part whose windows of a day are corrupt, if there is any.
+func (db *DB) rebuildDays(ctx context.Context, now time.Time) error {
+	for _, p := range db.parts.snapshot() {
+		name := p.Meta().Part
+		if !p.daysCorrupt.Load() || now.UnixMilli() < db.maintenance.downsampleRetry[name.Start] {
+			continue
+		}
+
+		job := rewriteJob{inputs: []*part{p}, as: name, spare: db.reserve()}
+		err := db.rewriteRoom(job.inputs, job.spare)
+		if err == nil {
+			_, err = db.rewrite(ctx, job)
+		}
+		if err != nil {
+			db.maintenance.downsampleRetry[name.Start] = now.Add(downsampleRetry).UnixMilli()
+			return fmt.Errorf("rebuild the daily windows of part %s: %w", name, err)
+		}
+		return db.dropInputs(ctx)
+	}
+	return nil
+}
+
 // Downsample downsamples all days and months that are due, including their samples in the head. It trusts the clock, and does not
 // wait for more samples.
 func (db *DB) Downsample(ctx context.Context) error {

@@ -85,6 +85,13 @@ func (db *DB) maintainShort(ctx context.Context, now time.Time) (flushed bool) {
 	return flushed
 }
 
+// observe reads the clock, and notes which days have received samples since the last call.
+func (db *DB) observe(now time.Time) {
+	newTrial := db.observeClock(now)
+	db.maintenance.raw = db.maintenance.raw.update(db.countRaw(), now.UnixMilli(), newTrial)
+	db.maintenance.imports.update(now.UnixMilli())
+}
+
 // background reports the failure of background work. An interruption is none, and neither is a rewrite that has to begin again.
 func (db *DB) background(what string, err error) {
 	if err == nil || errors.Is(err, context.Canceled) || restartable(err) {

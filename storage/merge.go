@@ -6,10 +6,14 @@ import (
 	"fmt"
 	"runtime"
 	"slices"
+	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/barograph-db/barograph/storage/block"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/expiry"
+	"github.com/barograph-db/barograph/storage/keys"
 )
 
 // finisher turns the chunks of a series from several parts into those of one, and returns the windows of a day that belong to
@@ -203,4 +207,177 @@ func condense(s chunk.Series) (out, days []chunk.Chunk, err error) {
 		compacted = compacted[n:]
 	}
 	return out, nil, nil
+}
+
+const (
+	// mergeWorkerBytes is the memory of the series that a merge collects for each of its workers.
+	mergeWorkerBytes = 1 << 20
+	// timestampBytes is the memory of each sample of a chunk once its shared timestamps are decoded.
+	timestampBytes = 8
+)
+
+// mergeBatch collects the series of a merge, finishes them concurrently, and appends them to the result in their order.
+type mergeBatch struct {
+	db      *DB
+	result  *mergeResult
+	finish  finisher
+	workers int
+	// written is set once a series has had samples left.
+	written bool
+
+	pending []mergedSeries
+	size    int64
+	bytes   slab[byte]
+	chunks  slab[chunk.Chunk]
+}
+
+// mergedSeries is a series with its windows of a day, once it is finished.
+type mergedSeries struct {
+	partRow
+	finished bool // it was added with its windows of a day, and is written as it is
+}
+
+// add adds a copy of a series, and writes the batch if it is full.
+func (b *mergeBatch) add(s mergedSeries) error {
+	s.Labels, s.Chunks = b.bytes.clone(s.Labels), b.cloneChunks(s.Chunks)
+	b.size += memoryOf(s.Series)
+	if s.finished {
+		s.days = b.cloneChunks(s.days)
+		b.size += memoryOf(chunk.Series{Chunks: s.days})
+	}
+	b.pending = append(b.pending, s)
+
+	if b.size < int64(b.workers)*mergeWorkerBytes {
+		return nil
+	}
+	return b.write()
+}
+
+// cloneChunks copies chunks, and accounts for their shared timestamps.
+func (b *mergeBatch) cloneChunks(chunks []chunk.Chunk) []chunk.Chunk {
+	chunks = b.chunks.clone(chunks)
+	for i := range chunks {
+		c := &chunks[i]
+		c.Data = b.bytes.clone(c.Data)
+		if c.Times != nil {
+			b.size += int64(c.Samples) * timestampBytes
+		}
+	}
+	return chunks
+}
+
+// write finishes the pending series, and appends them to the result.
+func (b *mergeBatch) write() error {
+	if err := withWorkers(b.workers, b.pending, b.finishOne); err != nil {
+		return err
+	}
+
+	for _, s := range b.pending {
+		if err := b.append(s); err != nil {
+			return err
+		}
+	}
+
+	clear(b.pending)
+	b.pending, b.size = b.pending[:0], 0
+	b.bytes.reuse()
+	b.chunks.reuse()
+	return nil
+}
+
+// finishOne finishes a series, or keeps it as it is if that fails.
+func (b *mergeBatch) finishOne(s *mergedSeries) error {
+	if s.finished {
+		return nil
+	}
+	row, err := b.finish.row(s.Series)
+	if err != nil {
+		b.db.reportUnprocessed(s.Series, fmt.Errorf("merge: %w", err))
+		row.days = row.Chunks
+	}
+	s.partRow = row
+	return nil
+}
+
+// withWorkers calls do for all items, in so many goroutines, and returns the first error.
+func withWorkers[T any](workers int, items []T, do func(*T) error) error {
+	var taken atomic.Int64
+	var group errgroup.Group
+	for range min(workers, len(items)) {
+		group.Go(func() error {
+			for i := taken.Add(1) - 1; i < int64(len(items)); i = taken.Add(1) - 1 {
+				if err := do(&items[i]); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+	}
+	return group.Wait()
+}
+
+func (b *mergeBatch) append(s mergedSeries) error {
+	if len(s.Chunks) == 0 {
+		return nil
+	}
+	b.written = true
+	return b.result.append(s.partRow)
+}
+
+// mergeResult writes the new part of a merge, and its overflow parts.
+type mergeResult struct {
+	db          *DB
+	meta        block.Meta
+	interrupted func() error
+	// builders has the builder of each part, followed by that of its one-day windows if it is downsampled.
+	builders []*block.Builder
+}
+
+func (db *DB) newMergeResult(job rewriteJob, bandBits uint8) *mergeResult {
+	m := block.Meta{Part: job.as, ShardBits: db.ShardBits(), BandBits: bandBits}
+	for _, p := range job.inputs {
+		m.Replaces = append(m.Replaces, p.Meta().Part)
+		// The log does not need their marks any more. The last mark is kept so that segment numbers keep growing.
+		if p.Meta().FlushedSegment >= m.FlushedSegment {
+			m.FlushedBefore, m.FlushedSegment = p.Meta().FlushedBefore, p.Meta().FlushedSegment
+		}
+	}
+	slices.SortFunc(m.Replaces, keys.Compare)
+	return &mergeResult{db: db, meta: m}
+}
+
+// append appends a series, in the order of a part.
+func (r *mergeResult) append(whole partRow) error {
+	isDownsampled := r.meta.Part.Tier != keys.Raw
+	next := 0
+	return eachRow(r.meta.Part, dayMillis, whole, func(name keys.Part, row partRow) error {
+		err := r.builder(next, name).Append(row.Series)
+		next++
+		if err == nil && isDownsampled {
+			err = r.builder(next, daysOf(name)).Append(row.daysSeries())
+			next++
+		}
+		return err
+	})
+}
+
+// builder returns one of the builders, and creates it if it is the next one. Only the first part replaces the inputs.
+func (r *mergeResult) builder(i int, name keys.Part) *block.Builder {
+	if i == len(r.builders) {
+		m := r.meta
+		if i > 0 {
+			m = block.Meta{Part: name, ShardBits: m.ShardBits, BandBits: m.BandBits}
+		}
+		b := r.db.newBuilder(m)
+		b.InterruptWith(r.interrupted)
+		r.builders = append(r.builders, b)
+	}
+	return r.builders[i]
+}
+
+// discard removes everything that was written. The result may be nil.
+func (r *mergeResult) discard() {
+	if r != nil {
+		discard(r.builders)
+	}
 }

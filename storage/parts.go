@@ -2,11 +2,13 @@ package storage
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"sync"
 	"sync/atomic"
 
 	"github.com/barograph-db/barograph/storage/block"
+	"github.com/barograph-db/barograph/storage/keys"
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/summaries"
 )
@@ -131,3 +133,62 @@ func (l *partList) overlapping(mint, maxt int64) []*part {
 
 // span returns the times of the part's first and last sample.
 func (p *part) span() series.Span { return series.Span{Mint: p.Meta().MinT, Maxt: p.Meta().MaxT} }
+
+// supersede removes parts from the list. Their successor, if any, has their samples from now on, also for readers that
+// already have the old parts in a list.
+func (db *DB) supersede(old []*part, successors ...*part) {
+	db.parts.replace(old, successors...)
+	for _, p := range old {
+		p.use.Lock() // Waits for readers; later ones see that the part is gone.
+		p.gone, p.successors = true, successors
+		p.use.Unlock()
+		db.maintenance.gone = append(db.maintenance.gone, p.Meta().Part)
+		if p.days != nil {
+			db.maintenance.gone = append(db.maintenance.gone, p.days.Meta().Part)
+		}
+		if len(successors) == 0 {
+			db.changes.Add(p.span())
+			end := db.beginRewrite(p.span()) // The part is still on disk.
+			end()
+		}
+	}
+}
+
+// dropGone deletes parts that were removed from the list, in that order: a part that replaces others must stay until they
+// are deleted. After an error the rest is left for the next call.
+func (db *DB) dropGone(ctx context.Context) error {
+	for len(db.maintenance.gone) > 0 {
+		if err := db.dropFirstGone(ctx); err != nil {
+			return err
+		}
+	}
+	db.logRewrites()
+	return nil
+}
+
+func (db *DB) dropFirstGone(ctx context.Context) error {
+	if err := block.Drop(ctx, db.store, db.maintenance.gone[0]); err != nil {
+		return err
+	}
+	db.maintenance.gone = db.maintenance.gone[1:]
+	return nil
+}
+
+// dropReplaced deletes parts that others have replaced but a crash left on disk, and returns the valid ones. Older parts are
+// deleted first: such a part may be the only one that says that an even older one is replaced.
+func (db *DB) dropReplaced(ctx context.Context, metas []block.Meta) ([]block.Meta, error) {
+	replaced := map[keys.Part]bool{}
+	for _, m := range metas {
+		for _, p := range m.Replaces {
+			replaced[p] = true
+		}
+	}
+	gone := func(m block.Meta) bool { return replaced[m.Part] }
+	for _, m := range metas {
+		if gone(m) {
+			db.maintenance.gone = append(db.maintenance.gone, m.Part)
+		}
+	}
+	slices.SortFunc(db.maintenance.gone, func(a, b keys.Part) int { return cmp.Compare(a.Seq, b.Seq) })
+	return slices.DeleteFunc(metas, gone), db.dropGone(ctx)
+}

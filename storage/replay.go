@@ -7,6 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/barograph-db/barograph/storage/changes"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/head"
@@ -160,6 +162,44 @@ func (db *DB) load(ctx context.Context, h *head.Head, ms flushCursors, read func
 	return info, err
 }
 
+// loading loads the records of a checkpoint concurrently; each has series of its own.
+type loading struct {
+	db      *DB
+	head    *head.Head
+	group   errgroup.Group
+	buffers chan *buffers
+}
+
+type buffers struct{ packed, record []byte }
+
+func (db *DB) newLoading(h *head.Head) *loading {
+	l := &loading{db: db, head: h, buffers: make(chan *buffers, db.replayWorkers())}
+	for range cap(l.buffers) {
+		l.buffers <- &buffers{}
+	}
+	return l
+}
+
+// record loads a record, which it copies.
+func (l *loading) record(packed []byte, keep func(t int64) bool) {
+	b := <-l.buffers
+	b.packed = append(b.packed[:0], packed...)
+	l.group.Go(func() (err error) {
+		b.record, err = UnpackCheckpoint(b.record[:0], b.packed)
+		if err == nil {
+			err = l.head.LoadCheckpoint(b.record, keep)
+		}
+		if err != nil {
+			l.db.skipUndecodable()
+		}
+		l.db.helpSpill()
+		l.buffers <- b
+		return nil
+	})
+}
+
+func (l *loading) wait() { _ = l.group.Wait() }
+
 // unpacking decodes the frames of a log and appends them to the head. The reader of the log copies each frame. Several
 // goroutines decode the self-contained part of frames, and one completes them in order and passes the samples to the head's
 // workers.
@@ -257,4 +297,55 @@ func (u *unpacking) close() (lost int, from uint64) {
 	close(u.ordered)
 	u.running.Wait()
 	return u.lost, u.lostFrom
+}
+
+// progressInterval is the time between reports of a replay's progress.
+const progressInterval = time.Second
+
+// assumedLogTimePerByte stands in for the speed of the log while the checkpoint is read, whose own speed says nothing about it.
+// It is that of BenchmarkLargeNode.
+const assumedLogTimePerByte = 32 * time.Nanosecond
+
+// ReplayProgress says how far the replay at the start has come.
+type ReplayProgress struct {
+	// Percent of the checkpoint and the log have been read.
+	Percent int
+	// Remaining is an estimate, in whole seconds.
+	Remaining time.Duration
+}
+
+// replayMeter estimates the progress of a replay from the sizes of its records.
+type replayMeter struct {
+	total, log, read int64 // bytes
+	reported         time.Time
+
+	// A checkpoint and a log are read at different rates, so the rate is that since the beginning of the current one.
+	inCheckpoint bool
+	began        time.Time
+	readBefore   int64
+}
+
+func newReplayMeter(checkpointBytes, logBytes int64, now time.Time) *replayMeter {
+	return &replayMeter{total: checkpointBytes + logBytes, log: logBytes, reported: now, inCheckpoint: true, began: now}
+}
+
+// add counts a record, and returns the progress if it is time for a report.
+func (m *replayMeter) add(size int, inCheckpoint bool, now time.Time) (_ ReplayProgress, due bool) {
+	if inCheckpoint != m.inCheckpoint {
+		m.inCheckpoint, m.began, m.readBefore = inCheckpoint, now, m.read
+		m.reported = now
+	}
+	m.read += int64(size)
+	if now.Sub(m.reported) < progressInterval {
+		return ReplayProgress{}, false
+	}
+	m.reported = now
+
+	timePerByte := float64(now.Sub(m.began)) / float64(max(m.read-m.readBefore, 1))
+	unmeasured := int64(0)
+	if inCheckpoint {
+		unmeasured = m.log
+	}
+	remaining := time.Duration(timePerByte*float64(m.total-m.read-unmeasured)) + time.Duration(unmeasured)*assumedLogTimePerByte
+	return ReplayProgress{Percent: int(100 * m.read / m.total), Remaining: max(remaining.Round(time.Second), time.Second)}, true
 }

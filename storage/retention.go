@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"context"
 	"math"
 	"slices"
 	"time"
@@ -74,4 +75,205 @@ func (db *DB) Extent() Extent {
 		e.Bytes += p.bytes()
 	}
 	return e
+}
+
+// retained is a part as seen by expired and foldable.
+type retained struct {
+	start, maxT int64
+	bytes       int64
+	width       int64 // of its windows, in ms; 0 if it has samples
+	overflow    bool
+}
+
+// retainedOf describes parts, in their order.
+func retainedOf(parts []*part) []retained {
+	list := make([]retained, len(parts))
+	for i, p := range parts {
+		m := p.Meta()
+		list[i] = retained{start: m.Part.Start, maxT: m.MaxT, bytes: p.bytes(), width: widths[m.Part.Tier], overflow: isOverflow(parts, i)}
+	}
+	return list
+}
+
+// oversize returns by how much parts exceed the limit; 0 means no limit.
+func oversize(parts []retained, limit int64) int64 {
+	total := int64(0)
+	for _, p := range parts {
+		total += p.bytes
+	}
+	if limit == 0 {
+		return 0
+	}
+	return max(total-limit, 0)
+}
+
+// expired returns which of the parts, sorted from oldest to newest, must be dropped: those entirely before the time given for their
+// width, then as many as it takes to free the excess. The newest part is dropped only for its age.
+func expired(parts []retained, before func(width int64) int64, excess int64) (gone []int) {
+	for i, p := range parts {
+		if p.maxT >= before(p.width) && (excess <= 0 || i == len(parts)-1) {
+			continue
+		}
+		excess -= p.bytes
+		gone = append(gone, i)
+	}
+	return gone
+}
+
+func (db *DB) retainLocked(ctx context.Context, now time.Time) error {
+	if err := db.dropGone(ctx); err != nil {
+		return err
+	}
+	parts := db.parts.snapshot()
+	list := retainedOf(parts)
+	before, limit := db.expiryAt(now), db.retention.Load().Bytes
+	excess := oversize(list, limit)
+	if excess > 0 && db.downsamplesNext(list, now) {
+		// Downsampling frees space and loses less. It can wait for the rewrite of a day, but not for that of a month.
+		excess = 0
+		db.abandonIf(sizeExceeded, (*longWork).rewritesOnlyWindows)
+	}
+
+	// A part that is only removed from the list would be back after a restart, so each is deleted at once.
+	for _, i := range db.allowed(list, expired(list, before, excess)) {
+		p := parts[i]
+		db.abandonReaderOf(p)
+		db.keptFrom.Store(max(db.keptFrom.Load(), p.Meta().MaxT+1))
+		if list[i].maxT >= before(list[i].width) {
+			db.recordSizeDrop(sizeDrop{at: db.opts.Clock.Now().UnixMilli(), before: list[i].maxT + 1})
+		}
+		if list[i].maxT >= db.expiry(now)(list[i].width) {
+			db.limitReached.Store(limit)
+		}
+		db.supersede([]*part{p})
+		if err := db.dropGone(ctx); err != nil {
+			return err
+		}
+		if f := db.opts.Events.Retained; f != nil {
+			f(p.Meta().Part.String())
+		}
+		db.metrics.retained.Inc()
+	}
+	return nil
+}
+
+// expiryAt is expiry for a clock that may be wrong.
+func (db *DB) expiryAt(now time.Time) func(width int64) int64 {
+	if db.clockOnTrial() {
+		return func(int64) int64 { return math.MinInt64 }
+	}
+	return db.expiry(db.opts.Clock.Reached(now))
+}
+
+// downsamplesNext reports whether raw samples are due for downsampling.
+func (db *DB) downsamplesNext(parts []retained, now time.Time) bool {
+	policy := db.downsamplePolicy(parts, now.UnixMilli())
+	job, ok := policy.next(parts)
+	return ok && job.samples
+}
+
+// allowed returns those of the expired parts that Options.MayDrop lets go.
+func (db *DB) allowed(parts []retained, expired []int) []int {
+	if db.opts.MayDrop == nil || len(expired) == 0 {
+		return expired
+	}
+	maxT := int64(math.MinInt64)
+	for _, i := range expired {
+		maxT = max(maxT, parts[i].maxT)
+	}
+	before := db.opts.MayDrop(maxT + 1)
+	return slices.DeleteFunc(expired, func(i int) bool { return parts[i].maxT >= before })
+}
+
+// OldestRetained returns the time of the oldest sample that retention may drop some day, or math.MaxInt64 if there is none.
+func (db *DB) OldestRetained() int64 {
+	// Samples pass from the head into parts, so looking in that order misses none.
+	oldest := db.head.OldestSample()
+
+	before := db.expiry(db.opts.Clock.Now())
+	for _, p := range db.parts.snapshot() {
+		if m := p.Meta(); db.retention.Load().Bytes > 0 || before(widths[m.Part.Tier]) != math.MinInt64 {
+			oldest = min(oldest, m.MinT)
+		}
+	}
+	return oldest
+}
+
+// expiry returns the times before which parts are dropped, by the width of their windows.
+func (db *DB) expiry(now time.Time) func(width int64) int64 {
+	r := db.retention.Load()
+	raw := now.Add(-r.Raw).UnixMilli()
+	last := now.Add(-r.longest()).UnixMilli()
+	folds := len(r.keeps()) > 0
+	return func(width int64) int64 {
+		switch {
+		case slices.ContainsFunc(r.Tiers, func(t Tier) bool { return t.Width.Milliseconds() == width && t.Retention == 0 }):
+			return math.MaxInt64
+		case folds:
+			return last
+		case width == 0:
+			return raw
+		}
+		return math.MinInt64 // Without any tier, windows that exist stay.
+	}
+}
+
+// KeptFrom returns the time from which on retention has dropped nothing, whether for age or for size. Other nodes may have
+// more samples from before it.
+func (db *DB) KeptFrom(now time.Time) int64 {
+	return max(db.keptFrom.Load(), db.opts.Clock.Reached(now).Add(-db.retention.Load().longest()).UnixMilli())
+}
+
+// sizeDrop says that retention has dropped a part for the size limit. Both times are Unix milliseconds.
+type sizeDrop struct {
+	at     int64
+	before int64 // the end of the part, exclusive
+}
+
+// recordSizeDrop remembers a drop, and forgets the earlier ones that reached no further. The maintenance lock must be held.
+func (db *DB) recordSizeDrop(d sizeDrop) {
+	drops := db.maintenance.sizeDrops
+	for n := len(drops); n > 0 && (drops[n-1].before <= d.before || n >= maxSizeDrops); n-- {
+		d.before, drops = max(d.before, drops[n-1].before), drops[:n-1]
+	}
+	db.maintenance.sizeDrops = append(drops, d)
+}
+
+// maxSizeDrops bounds the remembered drops. Beyond it, the last one counts as if it were repeated.
+const maxSizeDrops = 1000
+
+// SizeCut says which samples a size limit has no room for.
+type SizeCut struct {
+	// Before is the time before which parts are dropped, or math.MinInt64.
+	Before int64
+	// Provisional is set if days will be downsampled first, after which fewer parts may have to go.
+	Provisional bool
+}
+
+// SizeCut returns what the size limit has dropped since some time in Unix milliseconds, or will drop when retention next runs.
+func (db *DB) SizeCut(since int64) (SizeCut, error) {
+	cut, limit := SizeCut{Before: math.MinInt64}, db.retention.Load().Bytes
+	if limit == 0 {
+		return cut, nil
+	}
+	if err := db.beginMaintenance(); err != nil {
+		return cut, err
+	}
+	defer db.maintenance.Unlock()
+
+	for _, d := range db.maintenance.sizeDrops {
+		if d.at >= since {
+			cut.Before = max(cut.Before, d.before)
+		}
+	}
+
+	now, list := db.opts.Clock.Now(), retainedOf(db.parts.snapshot())
+	before, excess := db.expiryAt(now), oversize(list, limit)
+	for _, i := range expired(list, before, excess) {
+		if p := list[i]; p.maxT >= before(p.width) {
+			cut.Before = max(cut.Before, p.maxT+1)
+		}
+	}
+	cut.Provisional = excess > 0 && db.downsamplesNext(list, now)
+	return cut, nil
 }

@@ -1,14 +1,159 @@
 package storage
 
 import (
-	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"slices"
+	"sync/atomic"
 
-	"github.com/barograph-db/barograph/storage/block"
 	"github.com/barograph-db/barograph/storage/keys"
 	"github.com/barograph-db/barograph/storage/series"
 )
+
+// Long work reads whole parts, which can take hours. It holds DB.rewriting throughout, but DB.maintenance only to choose its inputs
+// and to install its result. Short work goes on in between, and abandons the long work if that is in its way. The package
+// documentation lists these cases, and says why no others matter.
+
+// abandonReason is the error of abandoned work, and the label of its metric.
+type abandonReason string
+
+const (
+	inputRemoved     abandonReason = "input_removed"
+	shardsDropped    abandonReason = "shards_dropped"
+	samplesCorrected abandonReason = "samples_corrected"
+	sizeExceeded     abandonReason = "size_limit"
+	spaceNeeded      abandonReason = "disk_space"
+)
+
+func (r abandonReason) Error() string {
+	return fmt.Sprintf("the rewrite was abandoned (%s)", string(r))
+}
+
+// Is makes a lack of space count as ErrFull.
+func (r abandonReason) Is(target error) bool { return r == spaceNeeded && target == ErrFull }
+
+// restartable reports whether work was abandoned for a reason that is no failure, so that it may begin again at once.
+func restartable(err error) bool {
+	reason, ok := errors.AsType[abandonReason](err)
+	return ok && reason != spaceNeeded
+}
+
+// maxRewriteAttempts is how often a requested rewrite begins before its abandonment is returned as an error.
+const maxRewriteAttempts = 8
+
+// longWork is a rewrite, or the inspection that precedes one, while it runs without the maintenance lock.
+type longWork struct {
+	inputs []*part
+
+	// These are zero for an inspection.
+	result keys.Part
+	output *mergeResult
+	spare  int64 // bytes that must stay free on the disk
+
+	abandoned atomic.Pointer[abandonReason]
+	stopped   chan struct{} // closed once it uses neither inputs nor builders
+}
+
+// withRewriting calls step with DB.rewriting and DB.maintenance locked, and again if its rewrite is abandoned. A request for many
+// rewrites calls it for each of them, so that scheduled ones get their turn.
+func (db *DB) withRewriting(ctx context.Context, step func() error) error {
+	attempt := func() error {
+		if err := db.rewriting.LockContext(ctx); err != nil {
+			return err
+		}
+		defer db.rewriting.Unlock()
+		if err := db.beginMaintenance(); err != nil {
+			return err
+		}
+		defer db.maintenance.Unlock()
+		return step()
+	}
+
+	for n := 1; ; n++ {
+		if err := attempt(); !restartable(err) || n == maxRewriteAttempts {
+			return err
+		}
+	}
+}
+
+// runUnlocked releases the maintenance lock while run does long work, which must call interrupted often and stop at its error.
+// The caller is a step of withRewriting. Afterwards, all that it has read under the lock may be outdated, except that the inputs
+// still exist if there is no error. After an error the builders have been discarded.
+func (db *DB) runUnlocked(ctx context.Context, w *longWork, run func(interrupted func() error) error) error {
+	ended := db.interruption(ctx)
+	interrupted := func() error {
+		if reason := w.abandoned.Load(); reason != nil {
+			return *reason
+		}
+		return ended()
+	}
+
+	w.stopped = make(chan struct{})
+	db.maintenance.running = w
+	err := func() error {
+		db.maintenance.Unlock()
+		defer db.maintenance.Lock()
+		defer close(w.stopped)
+
+		err := run(interrupted)
+		if err != nil {
+			w.output.discard() // Not under the lock, whose holder may be waiting for this space.
+		}
+		return err
+	}()
+	db.maintenance.running = nil
+
+	if reason := w.abandoned.Load(); reason != nil {
+		return *reason
+	}
+	return err
+}
+
+// abandonIf abandons the long work in progress if a condition holds for it, and reports whether it did. The work has then stopped
+// reading its inputs, and its files are removed. The caller holds the maintenance lock.
+func (db *DB) abandonIf(reason abandonReason, inTheWay func(*longWork) bool) bool {
+	w := db.maintenance.running
+	if w == nil || !inTheWay(w) {
+		return false
+	}
+
+	w.abandoned.Store(&reason)
+	<-w.stopped
+	w.output.discard() // It may have been complete, and waiting for the lock.
+	db.maintenance.running = nil
+
+	if w.writes() {
+		db.metrics.abandoned.WithLabelValues(string(reason)).Inc()
+	}
+	return true
+}
+
+// abandonReaderOf abandons the long work that reads a part which is about to be removed.
+func (db *DB) abandonReaderOf(p *part) {
+	db.abandonIf(inputRemoved, func(w *longWork) bool { return slices.Contains(w.inputs, p) })
+}
+
+// writes reports whether the work is a rewrite.
+func (w *longWork) writes() bool { return w.output != nil }
+
+// escapesDrop reports whether shards that are dropped from the parts before a sequence number would be back in the result.
+func (w *longWork) escapesDrop(before uint32) bool {
+	affected := func(p *part) bool { return p.Meta().Part.Seq < before }
+	return w.writes() && w.result.Seq >= before && slices.ContainsFunc(w.inputs, affected)
+}
+
+// downsamples reports whether samples in [mint, maxt] may become windows. Even a downsampled part has the raw samples of sparse series.
+func (w *longWork) downsamples(mint, maxt int64) bool {
+	overlaps := func(p *part) bool { return p.Meta().MinT <= maxt && p.Meta().MaxT >= mint }
+	return w.writes() && w.result.Tier != keys.Raw && slices.ContainsFunc(w.inputs, overlaps)
+}
+
+// rewritesOnlyWindows reports whether all inputs of a rewrite are downsampled already.
+func (w *longWork) rewritesOnlyWindows() bool {
+	raw := func(p *part) bool { return p.Meta().Part.Tier == keys.Raw }
+	return w.writes() && !slices.ContainsFunc(w.inputs, raw)
+}
 
 // rewriteJob describes the replacement of parts by one.
 type rewriteJob struct {
@@ -102,16 +247,6 @@ func (db *DB) dropInputs(ctx context.Context) error {
 	return db.dropGone(ctx)
 }
 
-// settleLog ensures that the log has no samples that are in these parts, so that no replay needs their marks.
-func (db *DB) settleLog(ctx context.Context, parts []*part) error {
-	for _, p := range parts {
-		if p.Meta().FlushedSegment > db.maintenance.checkpointed {
-			return db.checkpointLocked(ctx)
-		}
-	}
-	return nil
-}
-
 // rewriteRoom returns an error if rewriting parts could leave less than spare bytes free.
 func (db *DB) rewriteRoom(old []*part, spare int64) error {
 	need := spare
@@ -119,23 +254,4 @@ func (db *DB) rewriteRoom(old []*part, spare int64) error {
 		need += p.bytes()
 	}
 	return db.room(need)
-}
-
-// dropReplaced deletes parts that others have replaced but a crash left on disk, and returns the valid ones. Older parts are
-// deleted first: such a part may be the only one that says that an even older one is replaced.
-func (db *DB) dropReplaced(ctx context.Context, metas []block.Meta) ([]block.Meta, error) {
-	replaced := map[keys.Part]bool{}
-	for _, m := range metas {
-		for _, p := range m.Replaces {
-			replaced[p] = true
-		}
-	}
-	gone := func(m block.Meta) bool { return replaced[m.Part] }
-	for _, m := range metas {
-		if gone(m) {
-			db.maintenance.gone = append(db.maintenance.gone, m.Part)
-		}
-	}
-	slices.SortFunc(db.maintenance.gone, func(a, b keys.Part) int { return cmp.Compare(a.Seq, b.Seq) })
-	return slices.DeleteFunc(metas, gone), db.dropGone(ctx)
 }

@@ -90,7 +90,7 @@ func impatient(t *testing.T, trial time.Duration) (path string) {
 		"clock.go":      {"const trial = wallclock.Trial\n", fmt.Sprintf("const trial = min(wallclock.Trial, %d)\n", trial)},
 		"db.go":         {"maintainInterval = 5 * time.Second\n", "maintainInterval = time.Second / 2\n"},
 		"downsample.go": {"downsampleBudget = time.Second\n", "downsampleBudget = 0\n"},
-		"rawdays.go":    {"quietWait = 10 * time.Minute\n", "quietWait = time.Second\n"},
+		"arrivals.go":   {"quietWait = 10 * time.Minute\n", "quietWait = time.Second\n"},
 	} {
 		from, err := filepath.Abs(filepath.Join(storage, file))
 		require.NoError(t, err)
