@@ -2,6 +2,14 @@ package storage
 
 import "time"
 
+// arrivals tracks which days are still receiving samples or imports. Seals and downsampling wait for those days.
+type arrivals struct {
+	db *DB
+
+	raw     rawDays // as of the last observation
+	imports importBursts
+}
+
 // Samples may be written for days that have already passed the raw retention, for example by an import. Such a day is not
 // downsampled while its samples are still arriving, since a sample can't be added between the ends of an existing window.
 
@@ -121,18 +129,18 @@ func (b importBursts) merged(start, end int64) {
 }
 
 // countRaw counts the raw samples of each day that has any.
-func (db *DB) countRaw() rawDays {
+func (a *arrivals) countRaw() rawDays {
 	days := rawDays{}
 	add := func(t, samples int64, inHead bool) {
 		start := floor(t, dayMillis)
 		days[start] = rawDay{samples: days[start].samples + samples, inHead: inHead}
 	}
-	for _, p := range db.parts.snapshot() {
+	for _, p := range a.db.parts.snapshot() {
 		if m := p.Meta(); widths[m.Part.Tier] == 0 {
 			add(m.Part.Start, m.Samples, false)
 		}
 	}
-	for start, samples := range db.head.SlotSamples() {
+	for start, samples := range a.db.head.SlotSamples() {
 		add(start, samples, true)
 	}
 	return days

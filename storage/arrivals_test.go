@@ -106,7 +106,7 @@ func TestClockGuardsRawDays(t *testing.T) {
 			db.write(midnight - dayMillis + 1000) // It is in the head.
 			db.now += 200 * dayMillis
 			if jumps {
-				db.maintenance.clock.since = time.Time{} // A test can't set the system clock.
+				db.clockWatch.since = time.Time{} // A test can't set the system clock.
 			}
 			db.pass(0)
 			db.write(midnight + hour + 1000)

@@ -124,7 +124,7 @@ func (db *DB) newBackfill(info *ImportInfo, now time.Time, rules backfillRules) 
 	defer db.maintenance.Unlock()
 	b := &backfill{
 		backfillRules: rules, db: db, out: db.newImporting(info, rules.cause), limit: compareBytes, pending: map[period][]chunk.Series{},
-		policy: db.downsamplePolicy(nil, now.UnixMilli()), oldest: db.head.OldestSample(),
+		policy: db.downsampler.policy(nil, now.UnixMilli()), oldest: db.head.OldestSample(),
 	}
 	if len(b.policy.tiers) > 0 {
 		b.months = b.policy.months(retainedOf(db.parts.snapshot()))
@@ -391,7 +391,7 @@ func (b *backfill) addDue(p period, s chunk.Series, own []chunk.Chunk, ignored *
 	}
 
 	tier, _ := tierOf(p.width)
-	return b.out.addTo(keys.Part{Tier: tier, Start: p.start}, s, b.db.downsampleTo(p.width, ignored))
+	return b.out.addTo(keys.Part{Tier: tier, Start: p.start}, s, downsampleTo(p.width, ignored))
 }
 
 // interleaved reports whether raw samples of both lists may lie among each other in a window. Downsampling them apart would then

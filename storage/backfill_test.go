@@ -303,7 +303,7 @@ func TestBackfillDownsamplesOnTheWayIn(t *testing.T) {
 	db := run(t, disk, opts)
 	all := floats(december-3*dayMillis+7000, december+3*dayMillis, 30_000)
 	require.Equal(t, 4, db.backfill(t, encoded(t, named("m"), all, 0)).Parts)
-	require.NotZero(t, db.maintenance.format&withWindows)
+	require.NotZero(t, db.format.features&withWindows)
 	db.stop()
 	db = run(t, disk, opts)
 	require.Equal(t, []keys.Tier{keys.M5, keys.M5, keys.M5, keys.Raw}, db.tiers())
@@ -363,7 +363,7 @@ func TestBackfillOfWindowsBesideRawSamples(t *testing.T) {
 				db = run(t, disk, opts)
 			}
 			require.Equal(t, []keys.Tier{keys.Raw, keys.Raw}, db.tiers())
-			require.NotZero(t, db.maintenance.format&withWindows)
+			require.NotZero(t, db.format.features&withWindows)
 			db.maintain(midnight + dayMillis + century.Milliseconds())
 			require.Equal(t, []keys.Tier{keys.Raw}, db.tiers(), "the first day has expired")
 		})
@@ -415,7 +415,7 @@ func TestImportsOfWiderWindows(t *testing.T) {
 			require.Equal(t, []keys.Tier{keys.M5}, db.tiers())
 			db.stop()
 			db = run(t, disk, opts)
-			require.NotZero(t, db.maintenance.format&withWidths)
+			require.NotZero(t, db.format.features&withWidths)
 			check()
 			require.NoError(t, db.Delete(t.Context(), midnight+2*hour+600_000, midnight+2*hour+700_000, equal("__name__", "h")))
 			require.NoError(t, db.CleanTombstones(t.Context()))
@@ -573,7 +573,7 @@ func TestBackfillCrashes(t *testing.T) {
 		require.Contains(t, [][]keys.Tier{nil, {keys.M5, keys.Raw}}, after.tiers())
 		if parts := after.parts.snapshot(); len(parts) > 0 {
 			require.NotNil(t, parts[0].days)
-			require.NotZero(t, after.maintenance.format&withWindows)
+			require.NotZero(t, after.format.features&withWindows)
 		}
 		if info := after.backfill(t, request); i == len(crashes) {
 			require.Zero(t, info)

@@ -145,10 +145,10 @@ func TestBandsBeginWithTheNextPart(t *testing.T) {
 	s := newBandedStore(t, oldDisk(t, "no-bands"))
 	maintain(s.DB, s.now+2*dayMillis)
 	require.Equal(t, []int{1}, s.widths(), "nothing is rewritten for its order")
-	require.Zero(t, s.maintenance.format&withBands)
+	require.Zero(t, s.format.features&withBands)
 
 	s.flush()
-	require.NotZero(t, s.maintenance.format&withBands)
+	require.NotZero(t, s.format.features&withBands)
 	s.receive(shardRange(100, maxNarrowShards))
 	s.receive(nil)
 	require.Equal(t, []int{1, 8, 8, 32}, s.widths())
@@ -185,7 +185,7 @@ func TestShardsOfBandsComeAndGo(t *testing.T) {
 				case 4:
 					require.NoError(t, s.Seal(t.Context()))
 				case 5:
-					s.maintenance.reclaimAt = s.maintenance.reclaimAt.AddDate(-1, 0, 0)
+					s.reclaimer.dueAt = s.reclaimer.dueAt.AddDate(-1, 0, 0)
 					maintain(s.DB, s.now+r.Int64N(2)*2*dayMillis)
 				case 6:
 					disk = disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: r.IntN(101), RNG: r})
@@ -222,7 +222,7 @@ func TestPowerFailsWhileBandsBegin(t *testing.T) {
 	for crashed := range crashes {
 		s.open(crashed)
 		widest := slices.Max(s.widths())
-		require.True(t, widest == 1 || s.maintenance.format&withBands != 0)
+		require.True(t, widest == 1 || s.format.features&withBands != 0)
 		require.Equal(t, s.model, readAll(t, s.DB))
 		seen[widest] = true
 		s.stop()

@@ -94,7 +94,7 @@ func (db *DB) ingestBuilt(ctx context.Context, built builtParts) error {
 		return p.Meta().BandBits > 0 || p.Meta().Part.Tier != keys.Raw
 	}
 	if slices.ContainsFunc(built.parts, isNew) {
-		if err := db.mark(withBands); err != nil {
+		if err := db.format.add(withBands); err != nil {
 			return err
 		}
 	}

@@ -10,6 +10,17 @@ import (
 	"github.com/barograph-db/barograph/storage/head"
 )
 
+// checkpointer replaces the beginning of the log with a checkpoint of the head, which bounds the size of the log and the duration
+// of a replay.
+type checkpointer struct {
+	db *DB
+
+	segment  uint64 // of the last checkpoint; the log begins there
+	bytes    int64  // size of the last checkpoint
+	staleLog bool   // Open has found a log that may still have flushed samples
+	line     line   // zero if there is none
+}
+
 // A record of a checkpoint is a record of the head, compressed with zstd. After a flush it is mostly labels, which shrink to
 // a tenth.
 var (
@@ -44,38 +55,38 @@ type line struct {
 }
 
 // drawLine cuts the log after the slots before a time, except for late samples.
-func (db *DB) drawLine(before int64) error {
-	segment, err := db.cut()
+func (c *checkpointer) drawLine(before int64) error {
+	segment, err := c.db.cut()
 	if err != nil {
 		return err
 	}
-	db.head.DrawLine(before)
-	db.maintenance.line = line{before: before, segment: segment}
+	c.db.head.DrawLine(before)
+	c.line = line{before: before, segment: segment}
 	return nil
 }
 
-// checkpointLocked writes a checkpoint of the head and removes the log before it.
-func (db *DB) checkpointLocked(ctx context.Context) error {
-	segment, err := db.cut()
+// checkpoint writes a checkpoint of the head and removes the log before it.
+func (c *checkpointer) checkpoint(ctx context.Context) error {
+	segment, err := c.db.cut()
 	if err != nil {
 		return err
 	}
-	return db.checkpoint(ctx, segment, db.head.Checkpoint)
+	return c.write(ctx, segment, c.db.head.Checkpoint)
 }
 
 // checkpointFromLine is checkpointLocked after the flush of the slots before the line.
-func (db *DB) checkpointFromLine(ctx context.Context) error {
-	l := db.maintenance.line
-	db.maintenance.line = line{}
-	return db.checkpoint(ctx, l.segment, db.head.CheckpointFromLine)
+func (c *checkpointer) checkpointFromLine(ctx context.Context) error {
+	l := c.line
+	c.line = line{}
+	return c.write(ctx, l.segment, c.db.head.CheckpointFromLine)
 }
 
-// checkpoint writes records that replace the log before a segment.
-func (db *DB) checkpoint(ctx context.Context, segment uint64, records func(emit func([]byte) error) error) error {
+// write writes records that replace the log before a segment.
+func (c *checkpointer) write(ctx context.Context, segment uint64, records func(emit func([]byte) error) error) error {
 	size := int64(0)
 	var packed []byte
-	interrupted := db.interruption(ctx)
-	err := db.wal.Checkpoint(segment, func(emit func([]byte) error) error {
+	interrupted := c.db.interruption(ctx)
+	err := c.db.wal.Checkpoint(segment, func(emit func([]byte) error) error {
 		err := records(func(record []byte) error {
 			if err := interrupted(); err != nil {
 				return err
@@ -87,21 +98,21 @@ func (db *DB) checkpoint(ctx context.Context, segment uint64, records func(emit 
 		if err != nil {
 			return err
 		}
-		return db.checkpointJournal(emit)
+		return c.db.checkpointJournal(emit)
 	})
 	if err != nil {
 		return fmt.Errorf("checkpoint at segment %d: %w", segment, err)
 	}
-	db.maintenance.lastCheckpoint, db.maintenance.checkpointed = size, segment
-	db.maintenance.staleLog = false
+	c.bytes, c.segment = size, segment
+	c.staleLog = false
 	return nil
 }
 
 // settleLog ensures that the log has no samples that are in these parts, so that no replay needs their marks.
-func (db *DB) settleLog(ctx context.Context, parts []*part) error {
+func (c *checkpointer) settleLog(ctx context.Context, parts []*part) error {
 	for _, p := range parts {
-		if p.Meta().FlushedSegment > db.maintenance.checkpointed {
-			return db.checkpointLocked(ctx)
+		if p.Meta().FlushedSegment > c.segment {
+			return c.checkpoint(ctx)
 		}
 	}
 	return nil

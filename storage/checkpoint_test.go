@@ -31,17 +31,17 @@ func TestLine(t *testing.T) {
 	put(t, db.DB, row(refs[:5], end+1, 1)) // The clocks of these series are ahead.
 
 	db.Maintain(ctx, time.UnixMilli(end+2))
-	require.EqualValues(t, end, db.maintenance.line.before)
-	drawn := db.maintenance.line
+	require.EqualValues(t, end, db.checkpointer.line.before)
+	drawn := db.checkpointer.line
 	for i := range int64(300) {
 		put(t, db.DB, row(refs[3:], end+10+i, float64(i)*1.234567))
 	}
 	put(t, db.DB, row(refs[7:9], longAgo+1, 3)) // late samples
 	db.Maintain(ctx, time.UnixMilli(end+60_000))
-	require.Equal(t, drawn, db.maintenance.line, "the line stays where it is")
+	require.Equal(t, drawn, db.checkpointer.line, "the line stays where it is")
 
 	db.Maintain(ctx, time.UnixMilli(end+db.opts.Grace.Milliseconds()))
-	require.EqualValues(t, end, db.maintenance.flushedBefore)
+	require.EqualValues(t, end, db.flusher.flushedBefore)
 	require.Equal(t, drawn.segment, last.Segment)
 	require.Less(t, last.Bytes, int64(16<<10))
 	put(t, db.DB, row(refs, end+1000, 4))
@@ -58,15 +58,15 @@ func TestLine(t *testing.T) {
 
 	// A checkpoint in between replaces the line.
 	db.Maintain(ctx, time.UnixMilli(end+testSlot))
-	drawn = db.maintenance.line
+	drawn = db.checkpointer.line
 	require.EqualValues(t, end+testSlot, drawn.before)
 	put(t, db.DB, row(refs, end+testSlot-1, 6))
 	db.maintenance.Lock()
-	require.NoError(t, db.checkpointLocked(context.Background()))
+	require.NoError(t, db.checkpointer.checkpoint(context.Background()))
 	db.maintenance.Unlock()
 	put(t, db.DB, row(refs, end+testSlot, 6))
 	db.Maintain(ctx, time.UnixMilli(end+testSlot+db.opts.Grace.Milliseconds()))
-	require.EqualValues(t, end+testSlot, db.maintenance.flushedBefore)
+	require.EqualValues(t, end+testSlot, db.flusher.flushedBefore)
 	require.Greater(t, last.Segment, drawn.segment)
 	want := readAll(t, db.DB)
 	db.stop()

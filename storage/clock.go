@@ -19,23 +19,24 @@ type Clock interface {
 // trial is how long after the first maintenance no part is dropped for its age.
 const trial = wallclock.Trial
 
-// clock is what maintenance has seen of the Clock.
-type clock struct {
+// clockWatch remembers what maintenance has seen of the Clock, to tell whether it can be trusted.
+type clockWatch struct {
+	db *DB
+
 	since, seen time.Time // the first reading and the last one
 	jumps       int
 }
 
-// observeClock notes a reading of the clock, and reports whether a trial has begun since the last one.
-func (db *DB) observeClock(now time.Time) (newTrial bool) {
-	c := &db.maintenance.clock
-	jumps, _ := db.opts.Clock.Jumps()
+// observe notes a reading of the clock, and reports whether a trial has begun since the last one.
+func (c *clockWatch) observe(now time.Time) (newTrial bool) {
+	jumps, _ := c.db.opts.Clock.Jumps()
 	c.seen = now
 
 	switch {
 	case jumps != c.jumps:
-		db.reschedule(db.opts.Clock.Now()) // The reading may be from before the jump.
+		c.db.reschedule(c.db.opts.Clock.Now()) // The reading may be from before the jump.
 	case c.since.IsZero():
-		db.rescheduleFlush(now)
+		c.db.flusher.rewind(now)
 	default:
 		return false
 	}
@@ -43,27 +44,18 @@ func (db *DB) observeClock(now time.Time) (newTrial bool) {
 	return true
 }
 
-// clockOnTrial reports whether the DB has started, or its clock has jumped, too recently for anything to expire.
-func (db *DB) clockOnTrial() bool {
-	if jumps, onTrial := db.opts.Clock.Jumps(); jumps > 0 {
+// onTrial reports whether the DB has started, or its clock has jumped, too recently for anything to expire.
+func (c *clockWatch) onTrial() bool {
+	if jumps, onTrial := c.db.opts.Clock.Jumps(); jumps > 0 {
 		return onTrial
 	}
-	c := &db.maintenance.clock
 	return c.since.IsZero() || c.seen.Sub(c.since) < trial
 }
 
 // reschedule forgets the times that maintenance has noted before a jump, since it might wait months for them.
 func (db *DB) reschedule(now time.Time) {
-	m := &db.maintenance
-	m.flushedAt, m.lookedAt, m.reclaimAt, m.sweepAt = now, now, now, now
-	clear(m.waits)
-	clear(m.downsampleRetry)
-	db.rescheduleFlush(now)
-}
-
-// rescheduleFlush makes the last slot due again if a clock that was ahead has marked future slots as flushed.
-func (db *DB) rescheduleFlush(now time.Time) {
-	if db.maintenance.flushedBefore > now.UnixMilli() {
-		db.maintenance.flushedBefore = db.endedBefore(now) - db.opts.Slot.Milliseconds()
-	}
+	db.flusher.flushedAt, db.flusher.idleCheckedAt, db.reclaimer.dueAt, db.sweeper.dueAt = now, now, now, now
+	clear(db.sealer.waits)
+	clear(db.downsampler.retryAt)
+	db.flusher.rewind(now)
 }

@@ -54,9 +54,9 @@ func TestJumpDelaysRetention(t *testing.T) {
 			withClockedDB(t, Options{Tiers: tiers}, func(t *testing.T, db *clockedDB) {
 				db.setClock(twoMonths)
 				db.wait(wallclock.Probation - time.Second)
-				require.Len(t, db.countRaw(), 2)
+				require.Len(t, db.arrivals.countRaw(), 2)
 				db.wait(time.Second)
-				require.Empty(t, db.countRaw())
+				require.Empty(t, db.arrivals.countRaw())
 			})
 		})
 	}
@@ -67,13 +67,13 @@ func TestRetentionFollowsOtherNodes(t *testing.T) {
 		db.clock.Confirm(wallclock.Read(nil))
 		db.setClock(twoMonths)
 		db.wait(2 * wallclock.Probation)
-		require.Len(t, db.countRaw(), 2, "the clock is known to be wrong")
+		require.Len(t, db.arrivals.countRaw(), 2, "the clock is known to be wrong")
 
 		db.clock.Confirm(wallclock.Reading{Time: time.Now().Add(twoMonths), At: time.Now()})
 		db.wait(trial - time.Second)
-		require.Len(t, db.countRaw(), 2, "a confirmed jump has its trial")
+		require.Len(t, db.arrivals.countRaw(), 2, "a confirmed jump has its trial")
 		db.wait(time.Second)
-		require.Empty(t, db.countRaw())
+		require.Empty(t, db.arrivals.countRaw())
 	})
 }
 
@@ -81,7 +81,7 @@ func TestSizeLimitIgnoresJump(t *testing.T) {
 	withClockedDB(t, Options{}, func(t *testing.T, db *clockedDB) {
 		require.NoError(t, db.SetRetention(Retention{Raw: twoMonths / 2, Bytes: 1}))
 		db.setClock(twoMonths)
-		require.Len(t, db.countRaw(), 1)
+		require.Len(t, db.arrivals.countRaw(), 1)
 	})
 }
 

@@ -56,7 +56,7 @@ func TestEverythingAtOnce(t *testing.T) {
 		}
 		db.maintenance.Lock()
 		defer db.maintenance.Unlock()
-		return db.checkpointLocked(context.Background())
+		return db.checkpointer.checkpoint(context.Background())
 	})
 	until(func(r *rand.Rand) error { // The writers' checks don't read these series.
 		if err := appendTo(ctx, db.DB, "victim", longAgo+r.Int64N(rounds)*step, 1); err != nil {

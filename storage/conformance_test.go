@@ -79,12 +79,12 @@ func (db *randomly) Flush(ctx context.Context) error {
 	case 4:
 		db.maintenance.Lock()
 		defer db.maintenance.Unlock()
-		return db.checkpointLocked(context.Background())
+		return db.checkpointer.checkpoint(context.Background())
 	default:
 		at := storagetest.Base + db.r.Int64N(16*time.Hour.Milliseconds())
 		db.maintenance.Lock()
 		defer db.maintenance.Unlock()
-		return db.flushLocked(ctx, floor(at, testSlot))
+		return db.flusher.flush(ctx, floor(at, testSlot))
 	}
 }
 

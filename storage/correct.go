@@ -39,7 +39,7 @@ func (db *DB) dropAppliedCorrections(ctx context.Context) error {
 		return fmt.Errorf("remove tombstones: %w", err)
 	}
 	// Otherwise the old parts would be back after a restart.
-	if err := db.dropGone(ctx); err != nil {
+	if err := db.obsolete.dropAll(ctx); err != nil {
 		return err
 	}
 	return db.deletes.remove(db.store, applied)

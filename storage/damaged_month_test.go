@@ -28,9 +28,9 @@ func TestCorruptHeaderOfAMonthIsReportedForAllItsDays(t *testing.T) {
 	require.Len(t, db.LostParts(), 1)
 	require.Equal(t, series.MonthOf(midnight), db.LostParts()[0].Span)
 
-	keptFrom := db.keptFrom.Swap(series.MonthOf(midnight).Maxt + 1)
+	keptFrom := db.retainer.keptFrom.Swap(series.MonthOf(midnight).Maxt + 1)
 	require.Empty(t, db.LostParts(), "retention would have dropped it")
-	db.keptFrom.Store(keptFrom)
+	db.retainer.keptFrom.Store(keptFrom)
 
 	require.NoError(t, db.AcknowledgeLostParts())
 	db.stop()

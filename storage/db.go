@@ -21,7 +21,6 @@ import (
 	"github.com/barograph-db/barograph/storage/changes"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/head"
-	"github.com/barograph-db/barograph/storage/keys"
 	"github.com/barograph-db/barograph/storage/summaries"
 	"github.com/barograph-db/barograph/storage/wal"
 )
@@ -91,10 +90,6 @@ type DB struct {
 	spilling sync.Mutex
 	// spillFailed is the time of the last failed spill, in Unix nanoseconds.
 	spillFailed atomic.Int64
-	// keptFrom is the time before which retention has dropped parts.
-	keptFrom atomic.Int64
-	// limitReached is Extent.LimitReached.
-	limitReached atomic.Int64
 	// lostParts does not change after Open.
 	lostParts []LostPart
 	// mixedWidths says that any part may have downsampled histograms of any width: the format has withWidths.
@@ -108,33 +103,26 @@ type DB struct {
 
 	// rewriting is locked by long work: see withRewriting.
 	rewriting fifoLock
-	// maintenance is locked by short work, such as flushes, checkpoints, deletions, imports and snapshots.
-	maintenance struct {
-		fifoLock
-		running         *longWork         // nil unless long work has released the lock
-		maintainedAt    time.Time         // when scheduled short work last began, by the system clock
-		flushNeeds      int64             // more bytes than were free if the last flush lacked space; else 0
-		flushedBefore   int64             // slots that end at or before this time have been flushed
-		nextSeq         uint32            // of the next flush's parts
-		flushedAt       time.Time         // time of the last scheduled flush
-		lookedAt        time.Time         // time of the last check for idle series
-		clock           clock             // used for retention
-		lastCheckpoint  int64             // its size in bytes
-		checkpointed    uint64            // segment of the last checkpoint: the log begins there
-		staleLog        bool              // the start has found a log that may have flushed samples
-		line            line              // zero if there is none
-		gone            []keys.Part       // removed from the list, but still on disk
-		sizeDrops       []sizeDrop        // by time, and each reaches less far than the one before
-		waits           map[int64]dayWait // by the start of the day
-		dropped         dropped           // immutable; replaced as a whole
-		reclaimAt       time.Time         // time of the next check for space of dropped shards
-		sweepAt         time.Time         // time of the next check for space of expired samples
-		format          byte              // what the data directory is marked to have, beyond formatVersion
-		upgraded        bool              // the log has frames of version 3 from now on
-		downsampleRetry map[int64]int64   // time of the next attempt to fold a day that failed, by its start
-		raw             rawDays           // as of the last observation
-		imports         importBursts
-	}
+	// maintenance is locked by short work, such as flushes, checkpoints, deletions, imports and snapshots. It guards the fields
+	// below, and its holder may call their methods. Exceptions are noted in their types.
+	maintenance  fifoLock
+	maintainedAt time.Time // when scheduled short work last began, by the system clock
+
+	// These are the jobs of maintenance. Maintain runs them.
+	flusher      flusher
+	checkpointer checkpointer
+	retainer     retainer
+	sealer       sealer
+	downsampler  downsampler
+	reclaimer    reclaimer
+	sweeper      sweeper
+
+	// The jobs share these.
+	rewriter   rewriter
+	obsolete   obsoleteParts
+	arrivals   arrivals
+	clockWatch clockWatch
+	format     formatMark
 }
 
 // Open opens the data directory dir, creating it if it is missing, and reads the log. Corruption is reported by
@@ -148,10 +136,8 @@ func OpenContext(ctx context.Context, dir string, opts Options) (_ *DB, err erro
 		return nil, err
 	}
 	db := &DB{opts: opts, dir: dir, metrics: newMetrics(opts.Registerer), encoder: frame.NewEncoder(), changes: changes.New()}
-	db.rewriting, db.maintenance.fifoLock = newFIFOLock(), newFIFOLock()
+	db.initMaintenance()
 	db.journal.advanced = make(chan struct{}, 1)
-	db.keptFrom.Store(math.MinInt64)
-	db.maintenance.downsampleRetry, db.maintenance.imports = map[int64]int64{}, importBursts{}
 	db.retention.Store(opts.retention())
 	defer func() {
 		if err != nil {
@@ -182,11 +168,31 @@ func OpenContext(ctx context.Context, dir string, opts Options) (_ *DB, err erro
 	if err := db.openHead(ctx); err != nil {
 		return nil, err
 	}
-	if err := db.upgradeLog(); err != nil {
+	if err := db.format.upgradeLog(); err != nil {
 		return nil, err
 	}
 	db.metrics.observe(db)
 	return db, nil
+}
+
+// initMaintenance creates the locks and the jobs. Opening the store and the log then restores their state.
+func (db *DB) initMaintenance() {
+	db.rewriting, db.maintenance = newFIFOLock(), newFIFOLock()
+
+	db.flusher = flusher{db: db}
+	db.checkpointer = checkpointer{db: db}
+	db.retainer = retainer{db: db}
+	db.retainer.keptFrom.Store(math.MinInt64)
+	db.sealer = sealer{db: db}
+	db.downsampler = downsampler{db: db, retryAt: map[int64]int64{}}
+	db.reclaimer = reclaimer{db: db}
+	db.sweeper = sweeper{db: db}
+
+	db.rewriter = rewriter{db: db}
+	db.obsolete = obsoleteParts{db: db}
+	db.arrivals = arrivals{db: db, imports: importBursts{}}
+	db.clockWatch = clockWatch{db: db}
+	db.format = formatMark{db: db}
 }
 
 func (db *DB) path(elem ...string) string {
@@ -263,7 +269,7 @@ func (db *DB) openStore() error {
 		return fmt.Errorf("open store: %w", err)
 	}
 	db.store = store
-	if err := db.checkFormat(); err != nil {
+	if err := db.format.load(); err != nil {
 		return err
 	}
 	if err := db.tolerate(block.DropOrphans(context.Background(), store)); err != nil {
@@ -276,13 +282,13 @@ func (db *DB) openStore() error {
 		return fmt.Errorf("list parts: %w", err)
 	}
 	for _, m := range metas {
-		db.maintenance.nextSeq = max(db.maintenance.nextSeq, m.Part.Seq+1)
+		db.parts.nextSeq = max(db.parts.nextSeq, m.Part.Seq+1)
 	}
-	metas, err = db.dropReplaced(context.Background(), metas)
+	metas, err = db.obsolete.dropReplaced(context.Background(), metas)
 	if err := db.tolerate(err); err != nil {
 		return fmt.Errorf("drop replaced parts: %w", err)
 	}
-	if err := db.loadDropped(); err != nil {
+	if err := db.reclaimer.load(); err != nil {
 		return err
 	}
 	metas, days := db.splitDays(metas)
@@ -296,10 +302,10 @@ func (db *DB) openStore() error {
 		if d, ok := days[m.Part]; ok {
 			p.days = block.Open(d, db.cache)
 		}
-		db.hide(p, db.maintenance.dropped.hides(m.Part.Seq, db.ShardBits()))
+		db.hide(p, db.reclaimer.dropped.hides(m.Part.Seq, db.ShardBits()))
 		db.parts.add(p)
 		if m.FlushedBefore < maxTime {
-			db.maintenance.flushedBefore = max(db.maintenance.flushedBefore, m.FlushedBefore)
+			db.flusher.flushedBefore = max(db.flusher.flushedBefore, m.FlushedBefore)
 		}
 	}
 	if err := errors.Join(db.deletes.load(store), db.loadPolicies()); err != nil {
@@ -307,9 +313,9 @@ func (db *DB) openStore() error {
 	}
 	// Parts that have a tombstone, or had dropped shards, may be gone. Their sequence numbers must not be reused, since the
 	// new parts would be hidden.
-	db.maintenance.nextSeq = max(db.maintenance.nextSeq, db.deletes.nextSeq(), db.maintenance.dropped.nextSeq())
+	db.parts.nextSeq = max(db.parts.nextSeq, db.deletes.nextSeq(), db.reclaimer.dropped.nextSeq())
 	if damaged {
-		db.maintenance.nextSeq += hiddenSeqs
+		db.parts.nextSeq += hiddenSeqs
 	}
 	return nil
 }

@@ -275,7 +275,7 @@ func (db *DB) addTombstone(ctx context.Context, number uint64, s *tombstone) err
 	// What the head holds goes into parts, whose sequence then tells old samples from new ones.
 	// Corrections come in long runs, so they flush only if they must.
 	if s.corrections == nil || db.head.OldestSample() <= s.Maxt {
-		if err := db.flushLocked(ctx, maxTime); err != nil {
+		if err := db.flusher.flush(ctx, maxTime); err != nil {
 			return fmt.Errorf("flush before delete: %w", err)
 		}
 	}
@@ -283,14 +283,14 @@ func (db *DB) addTombstone(ctx context.Context, number uint64, s *tombstone) err
 		return fmt.Errorf("write tombstone: %w", err)
 	}
 	if s.corrections != nil {
-		if err := db.mark(withCorrections); err != nil {
+		if err := db.format.add(withCorrections); err != nil {
 			return err
 		}
 		// Corrections do not apply to windows, so the old values would be back.
-		db.abandonIf(samplesCorrected, func(w *longWork) bool { return w.downsamples(s.Mint, s.Maxt) })
+		db.rewriter.abandonIf(samplesCorrected, func(w *longWork) bool { return w.downsamples(s.Mint, s.Maxt) })
 	}
 
-	s.MaxSeq = db.maintenance.nextSeq - 1
+	s.MaxSeq = db.parts.nextSeq - 1
 	span := series.Span{Mint: s.Mint, Maxt: s.Maxt}
 	end := db.beginRewrite(span)
 	defer end()
@@ -364,7 +364,7 @@ func (db *DB) CleanTombstones(ctx context.Context) error {
 	}
 	defer db.maintenance.Unlock()
 	// Otherwise the old part would be back after a restart.
-	if err := db.dropGone(ctx); err != nil {
+	if err := db.obsolete.dropAll(ctx); err != nil {
 		return err
 	}
 	return db.deletes.remove(db.store, stones)
@@ -388,7 +388,7 @@ func (db *DB) forgetDeleted(ctx context.Context, stones []*tombstone) error {
 		gone += n
 	}
 	if gone > 0 { // Otherwise they would be back after a restart.
-		db.background("checkpoint", db.checkpointLocked(ctx))
+		db.background("checkpoint", db.checkpointer.checkpoint(ctx))
 	}
 	return nil
 }
@@ -402,13 +402,13 @@ func (db *DB) cleanPart(ctx context.Context, p *part, stones []*tombstone) error
 		return err
 	}
 	// This frees space on a full disk, so it may use the reserve.
-	if err := db.rewriteRoom([]*part{p}, storeMargin); err != nil {
+	if err := db.rewriter.room([]*part{p}, storeMargin); err != nil {
 		return err
 	}
-	if _, err := db.rewrite(ctx, cleanupOf(p)); err != nil {
+	if _, err := db.rewriter.rewrite(ctx, cleanupOf(p)); err != nil {
 		return err
 	}
-	return db.dropInputs(ctx)
+	return db.rewriter.dropInputs(ctx)
 }
 
 // touched reports whether the part may have samples that tombstones hide.

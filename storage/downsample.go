@@ -32,6 +32,13 @@ const (
 	downsampledShare = 2
 )
 
+// downsampler rewrites old days with windows in place of samples, and merges them into months.
+type downsampler struct {
+	db *DB
+
+	retryAt map[int64]int64 // time of the next attempt after a failure, by the start of the day or month
+}
+
 // Tier is how long old samples are kept as windows of some width.
 type Tier struct {
 	// Width of the windows: 5 or 15 minutes, or an hour.
@@ -195,53 +202,53 @@ func (db *DB) Folding(now time.Time) series.Span {
 	return series.Span{Mint: due.Add(-12 * time.Hour).UnixMilli(), Maxt: due.Add(time.Hour).UnixMilli()}
 }
 
-// downsamplePolicy returns what may be downsampled now. If the parts take too much space that is any sealed day.
-func (db *DB) downsamplePolicy(parts []retained, now int64) downsamplePolicy {
-	f := db.trustingPolicy(parts, now)
-	f.unproven, f.onTrial = now-db.opts.Clock.Reached(time.UnixMilli(now)).UnixMilli(), db.clockOnTrial()
+// policy returns what may be downsampled now. If the parts take too much space that is any sealed day.
+func (d *downsampler) policy(parts []retained, now int64) downsamplePolicy {
+	policy := d.trustingPolicy(parts, now)
+	policy.unproven, policy.onTrial = now-d.db.opts.Clock.Reached(time.UnixMilli(now)).UnixMilli(), d.db.clockWatch.onTrial()
 
 	// The days that a jump makes look old are only guarded once observe has seen it.
-	if jumps, _ := db.opts.Clock.Jumps(); jumps != db.maintenance.clock.jumps {
-		f.passed = math.MinInt64
+	if jumps, _ := d.db.opts.Clock.Jumps(); jumps != d.db.clockWatch.jumps {
+		policy.passed = math.MinInt64
 	}
-	if f.passed != math.MinInt64 {
-		f.passed -= f.unproven
+	if policy.passed != math.MinInt64 {
+		policy.passed -= policy.unproven
 	}
-	return f
+	return policy
 }
 
 // trustingPolicy is downsamplePolicy for a time that is known to be right.
-func (db *DB) trustingPolicy(parts []retained, now int64) downsamplePolicy {
-	r := db.retention.Load()
-	f := downsamplePolicy{
+func (d *downsampler) trustingPolicy(parts []retained, now int64) downsamplePolicy {
+	r := d.db.retention.Load()
+	policy := downsamplePolicy{
 		tiers: r.keeps(), now: now, before: math.MinInt64, passed: math.MinInt64,
-		retry: db.maintenance.downsampleRetry, raw: db.maintenance.raw, imports: db.maintenance.imports,
+		retry: d.retryAt, raw: d.db.arrivals.raw, imports: d.db.arrivals.imports,
 	}
-	f.passed = now - (r.Raw + downsampleAfter).Milliseconds()
+	policy.passed = now - (r.Raw + downsampleAfter).Milliseconds()
 	if oversize(parts, r.Bytes) > 0 {
-		f.before = now - db.opts.SealAfter.Milliseconds()
+		policy.before = now - d.db.opts.SealAfter.Milliseconds()
 	}
-	return f
+	return policy
 }
 
-// downsampleDue downsamples days and months that are due, until downsampleBudget is used up or one fails.
-func (db *DB) downsampleDue(ctx context.Context, now func() time.Time) error {
+// runDue downsamples days and months that are due, until downsampleBudget is used up or one fails.
+func (d *downsampler) runDue(ctx context.Context, now func() time.Time) error {
 	for begin := time.Now(); ; {
-		parts := retainedOf(db.parts.snapshot())
-		f := db.downsamplePolicy(parts, now().UnixMilli())
-		job, ok := f.next(parts)
+		parts := retainedOf(d.db.parts.snapshot())
+		policy := d.policy(parts, now().UnixMilli())
+		job, ok := policy.next(parts)
 		if !ok {
 			break
 		}
-		if err := db.flushAndDownsample(ctx, job, now); err != nil {
+		if err := d.flushAndDownsample(ctx, job, now); err != nil {
 			if ctx.Err() == nil && !restartable(err) {
-				db.maintenance.downsampleRetry[job.start] = now().Add(downsampleRetry).UnixMilli()
+				d.retryAt[job.start] = now().Add(downsampleRetry).UnixMilli()
 			}
 			return err
 		}
-		delete(db.maintenance.downsampleRetry, job.start)
+		delete(d.retryAt, job.start)
 		// Above the size limit, retention decides in each round how more space is freed.
-		if time.Since(begin) >= downsampleBudget || oversize(parts, db.retention.Load().Bytes) > 0 {
+		if time.Since(begin) >= downsampleBudget || oversize(parts, d.db.retention.Load().Bytes) > 0 {
 			break
 		}
 	}
@@ -249,41 +256,41 @@ func (db *DB) downsampleDue(ctx context.Context, now func() time.Time) error {
 }
 
 // flushAndDownsample downsamples a day including its samples in the head, or a month.
-func (db *DB) flushAndDownsample(ctx context.Context, job downsampleJob, now func() time.Time) error {
-	if db.maintenance.raw[job.start].inHead {
-		if err := db.flushLocked(ctx, db.endedBefore(now())); err != nil {
+func (d *downsampler) flushAndDownsample(ctx context.Context, job downsampleJob, now func() time.Time) error {
+	if d.db.arrivals.raw[job.start].inHead {
+		if err := d.db.flusher.flush(ctx, d.db.endedBefore(now())); err != nil {
 			return fmt.Errorf("flush before downsampling: %w", err)
 		}
-		db.observe(now())
+		d.db.observe(now())
 	}
-	if err := db.downsample(ctx, job); err != nil {
+	if err := d.downsample(ctx, job); err != nil {
 		return err
 	}
-	if d, ok := db.maintenance.raw[job.start]; ok {
-		db.maintenance.raw[job.start] = rawDay{last: d.last} // Further samples begin a new wait.
+	if raw, ok := d.db.arrivals.raw[job.start]; ok {
+		d.db.arrivals.raw[job.start] = rawDay{last: raw.last} // Further samples begin a new wait.
 	}
-	db.observe(now())
+	d.db.observe(now())
 	return nil
 }
 
 // rebuildDays rewrites one part whose windows of a day are corrupt, if there is any.
-func (db *DB) rebuildDays(ctx context.Context, now time.Time) error {
-	for _, p := range db.parts.snapshot() {
+func (d *downsampler) rebuildDays(ctx context.Context, now time.Time) error {
+	for _, p := range d.db.parts.snapshot() {
 		name := p.Meta().Part
-		if !p.daysCorrupt.Load() || now.UnixMilli() < db.maintenance.downsampleRetry[name.Start] {
+		if !p.daysCorrupt.Load() || now.UnixMilli() < d.retryAt[name.Start] {
 			continue
 		}
 
-		job := rewriteJob{inputs: []*part{p}, as: name, spare: db.reserve()}
-		err := db.rewriteRoom(job.inputs, job.spare)
+		job := rewriteJob{inputs: []*part{p}, as: name, spare: d.db.reserve()}
+		err := d.db.rewriter.room(job.inputs, job.spare)
 		if err == nil {
-			_, err = db.rewrite(ctx, job)
+			_, err = d.db.rewriter.rewrite(ctx, job)
 		}
 		if err != nil {
-			db.maintenance.downsampleRetry[name.Start] = now.Add(downsampleRetry).UnixMilli()
+			d.retryAt[name.Start] = now.Add(downsampleRetry).UnixMilli()
 			return fmt.Errorf("rebuild the daily windows of part %s: %w", name, err)
 		}
-		return db.dropInputs(ctx)
+		return d.db.rewriter.dropInputs(ctx)
 	}
 	return nil
 }
@@ -303,7 +310,7 @@ func (db *DB) Downsample(ctx context.Context) error {
 		var due bool
 		err := db.withRewriting(ctx, func() error {
 			parts := retainedOf(db.parts.snapshot())
-			f := db.trustingPolicy(parts, now.UnixMilli())
+			f := db.downsampler.trustingPolicy(parts, now.UnixMilli())
 			f.retry, f.raw, f.imports = skipped, nil, nil
 			job, due = f.next(parts)
 			if !due {
@@ -315,7 +322,7 @@ func (db *DB) Downsample(ctx context.Context) error {
 			}
 
 			takesAll := len(db.partsFrom(job.start, job.end)) < block.MaxReplaces
-			err := db.downsample(ctx, job)
+			err := db.downsampler.downsample(ctx, job)
 			done[job] = err == nil && takesAll
 			return err
 		})
@@ -337,21 +344,21 @@ func (db *DB) flushDueDays(ctx context.Context, now time.Time) error {
 	}
 	defer db.maintenance.Unlock()
 
-	f := db.trustingPolicy(nil, now.UnixMilli())
+	f := db.downsampler.trustingPolicy(nil, now.UnixMilli())
 	if len(f.tiers) == 0 || floor(db.head.OldestSample(), dayMillis) > f.passed-dayMillis {
 		return nil
 	}
-	if err := db.flushLocked(ctx, db.endedBefore(now)); err != nil {
+	if err := db.flusher.flush(ctx, db.endedBefore(now)); err != nil {
 		return fmt.Errorf("flush before downsampling: %w", err)
 	}
 	return nil
 }
 
 // downsample replaces the parts of a day or month by one with windows.
-func (db *DB) downsample(ctx context.Context, job downsampleJob) error {
+func (d *downsampler) downsample(ctx context.Context, job downsampleJob) error {
 	begin := time.Now()
 	info := SealInfo{Day: time.UnixMilli(job.start).UTC().Format(time.DateOnly)}
-	old := db.partsFrom(job.start, job.end)
+	old := d.db.partsFrom(job.start, job.end)
 	width, need := int64(0), int64(storeMargin)
 	changed := series.Span{Mint: job.start, Maxt: job.end - 1}
 	for _, p := range old {
@@ -371,9 +378,9 @@ func (db *DB) downsample(ctx context.Context, job downsampleJob) error {
 		return fmt.Errorf("fold %s: windows of %d ms are not known", info.Day, job.width)
 	}
 	// This frees space, so it may use the reserve.
-	err := db.room(need)
+	err := d.db.room(need)
 	if err == nil {
-		err = db.mark(withWindows)
+		err = d.db.format.add(withWindows)
 	}
 	var rewritten []series.Span
 	if job.samples || job.width != width { // Else answers are what they were.
@@ -381,31 +388,31 @@ func (db *DB) downsample(ctx context.Context, job downsampleJob) error {
 	}
 	var folded *part
 	if err == nil {
-		folded, err = db.rewrite(ctx, rewriteJob{
+		folded, err = d.db.rewriter.rewrite(ctx, rewriteJob{
 			inputs: old, as: keys.Part{Tier: tier, Start: job.start}, spare: storeMargin,
-			finish: countingGivenUp(db.downsampleTo(job.width, &info.Ignored), job.width, &info.Displaced), changed: rewritten,
+			finish: countingGivenUp(downsampleTo(job.width, &info.Ignored), job.width, &info.Displaced), changed: rewritten,
 		})
 	}
 	if err != nil {
 		return fmt.Errorf("fold %s: %w", info.Day, err)
 	}
-	delete(db.maintenance.waits, job.start)
-	db.maintenance.imports.merged(job.start, job.end)
+	delete(d.db.sealer.waits, job.start)
+	d.db.arrivals.imports.merged(job.start, job.end)
 	info.Parts, info.Duration = len(old), time.Since(begin)
 	if folded != nil {
 		m := folded.Meta()
 		info.Series, info.Samples, info.BytesOut = m.Series, m.Samples, folded.bytes()
 	}
-	db.changes.Add(rewritten...)
-	db.metrics.folded(info)
-	if f := db.opts.Events.Folded; f != nil {
+	d.db.changes.Add(rewritten...)
+	d.db.metrics.folded(info)
+	if f := d.db.opts.Events.Folded; f != nil {
 		f(info)
 	}
-	return db.dropInputs(ctx)
+	return d.db.rewriter.dropInputs(ctx)
 }
 
 // downsampleTo is condense for windows of a width. It adds the number of samples that it leaves out to ignored.
-func (db *DB) downsampleTo(width int64, ignored *int64) finisher {
+func downsampleTo(width int64, ignored *int64) finisher {
 	return func(s chunk.Series) (out, days []chunk.Chunk, err error) {
 		chunks, err := chunk.Compact(make([]chunk.Chunk, 0, len(s.Chunks)), s.Chunks)
 		if err == nil && s.Labels.IsDelta() {

@@ -61,7 +61,7 @@ func (db *downsamplingStore) Flush(ctx context.Context) error {
 	case 1:
 		db.maintenance.Lock()
 		defer db.maintenance.Unlock()
-		return db.checkpointLocked(context.Background())
+		return db.checkpointer.checkpoint(context.Background())
 	default:
 		return db.DB.Flush(ctx)
 	}

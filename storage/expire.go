@@ -149,17 +149,17 @@ func (db *DB) Expire(ctx context.Context, h expiry.History) error {
 		}
 	}
 	if db.head.OldestSample() < ended.Latest() { // Only parts have sequence numbers.
-		if err := db.flushLocked(ctx, maxTime); err != nil {
+		if err := db.flusher.flush(ctx, maxTime); err != nil {
 			return fmt.Errorf("flush before changing the retention rules: %w", err)
 		}
 	}
 	next := &policies{Current: current, Retired: slices.Clone(old.Retired), generation: old.generation + len(ended)}
 	for _, p := range ended {
 		if p.Latest() != expiry.Never {
-			next.Retired = append(next.Retired, retired{p, db.maintenance.nextSeq})
+			next.Retired = append(next.Retired, retired{p, db.parts.nextSeq})
 		}
 	}
-	db.maintenance.sweepAt = time.Time{} // Until a part has been inspected, queries try the rules on each of its series.
+	db.sweeper.dueAt = time.Time{} // Until a part has been inspected, queries try the rules on each of its series.
 	return db.setPolicies(next)
 }
 
@@ -180,7 +180,7 @@ func (db *DB) setPolicies(ps *policies) error {
 		err = db.storeRoom()
 	}
 	if err == nil {
-		err = db.mark(withStarts)
+		err = db.format.add(withStarts)
 	}
 	if err == nil {
 		err = db.store.Set(keys.Expiry(), value, pebble.Sync)
@@ -205,7 +205,7 @@ func (db *DB) loadPolicies() error {
 		return fmt.Errorf("read retention rules: %w", err)
 	}
 	for _, r := range ps.Retired { // Its parts may be gone, and new ones must not get their numbers.
-		db.maintenance.nextSeq = max(db.maintenance.nextSeq, r.Before)
+		db.parts.nextSeq = max(db.parts.nextSeq, r.Before)
 	}
 	db.policies.Store(ps)
 	return nil

@@ -53,10 +53,10 @@ func everySeries(int) bool { return true }
 func sweepAll(t testing.TB, db *DB) {
 	db.maintenance.Lock()
 	defer db.maintenance.Unlock()
-	for now := time.Now(); db.maintenance.sweepAt.Sub(now) != reclaimEvery; {
-		db.maintenance.sweepAt = time.Time{}
-		require.NoError(t, db.sweep(t.Context(), now))
-		if db.maintenance.sweepAt.IsZero() {
+	for now := time.Now(); db.sweeper.dueAt.Sub(now) != reclaimEvery; {
+		db.sweeper.dueAt = time.Time{}
+		require.NoError(t, db.sweeper.runDue(t.Context(), now))
+		if db.sweeper.dueAt.IsZero() {
 			return
 		}
 	}

@@ -19,6 +19,17 @@ import (
 // maxTime flushes everything.
 const maxTime = math.MaxInt64
 
+// flusher moves samples from the head into parts, and removes the series that have become idle from the head.
+type flusher struct {
+	db *DB
+
+	flushedBefore int64     // slots that end at or before this time have been flushed
+	flushedAt     time.Time // time of the last scheduled flush
+	idleCheckedAt time.Time // time of the last check for idle series
+	// neededBytes is one more than the free bytes on the disk if the last flush failed for lack of space, and otherwise 0.
+	neededBytes int64
+}
+
 // need says which maintenance is due.
 type need struct {
 	flush      bool
@@ -75,16 +86,16 @@ func (db *DB) putOffFirstFlush(now time.Time) {
 	db.maintenance.Lock()
 	defer db.maintenance.Unlock()
 	if !db.replayed && len(db.parts.snapshot()) == 0 {
-		db.maintenance.flushedBefore = max(db.maintenance.flushedBefore, db.endedBefore(now))
+		db.flusher.flushedBefore = max(db.flusher.flushedBefore, db.endedBefore(now))
 	}
 }
 
 // forgetQuiet removes series that had no samples at two checks. A check comes before a flush, or some time after it, when
 // series in use have samples again.
-func (db *DB) forgetQuiet(now time.Time) {
-	if now.Sub(db.maintenance.lookedAt) >= quiet {
-		db.head.GC()
-		db.maintenance.lookedAt = now
+func (f *flusher) forgetQuiet(now time.Time) {
+	if now.Sub(f.idleCheckedAt) >= quiet {
+		f.db.head.GC()
+		f.idleCheckedAt = now
 	}
 }
 
@@ -95,19 +106,26 @@ const settle = 10 * time.Minute
 // long enough for a scrape target to return, short enough that churned series are gone within an hour of their flush.
 const quiet = 30 * time.Minute
 
-func (db *DB) state(now time.Time) state {
-	ended := db.endedBefore(now)
+func (f *flusher) state(now time.Time) state {
+	ended := f.db.endedBefore(now)
 	return state{
-		now: now.UnixMilli(), slot: db.opts.Slot.Milliseconds(), grace: db.opts.Grace.Milliseconds(),
-		flushedBefore:  db.maintenance.flushedBefore,
-		line:           db.maintenance.line.before,
-		oldest:         db.head.OldestSample(),
-		lateBytes:      db.head.BytesBefore(ended),
-		lateLimit:      db.opts.LateBytes,
-		logBytes:       db.wal.Bytes(),
-		lastCheckpoint: db.maintenance.lastCheckpoint,
-		checkpointMin:  db.opts.CheckpointBytes,
-		staleLog:       db.maintenance.staleLog,
+		now: now.UnixMilli(), slot: f.db.opts.Slot.Milliseconds(), grace: f.db.opts.Grace.Milliseconds(),
+		flushedBefore:  f.flushedBefore,
+		line:           f.db.checkpointer.line.before,
+		oldest:         f.db.head.OldestSample(),
+		lateBytes:      f.db.head.BytesBefore(ended),
+		lateLimit:      f.db.opts.LateBytes,
+		logBytes:       f.db.wal.Bytes(),
+		lastCheckpoint: f.db.checkpointer.bytes,
+		checkpointMin:  f.db.opts.CheckpointBytes,
+		staleLog:       f.db.checkpointer.staleLog,
+	}
+}
+
+// rewind makes the last slot due again if a clock that was ahead has marked future slots as flushed.
+func (f *flusher) rewind(now time.Time) {
+	if f.flushedBefore > now.UnixMilli() {
+		f.flushedBefore = f.db.endedBefore(now) - f.db.opts.Slot.Milliseconds()
 	}
 }
 
@@ -122,75 +140,75 @@ func (db *DB) Flush(ctx context.Context) error {
 		return err
 	}
 	defer db.maintenance.Unlock()
-	return db.flushLocked(ctx, maxTime)
+	return db.flusher.flush(ctx, maxTime)
 }
 
-// flushLocked is flushOnce, but takes the disk space of a rewrite in progress if it needs that.
-func (db *DB) flushLocked(ctx context.Context, before int64) error {
+// flush is flushOnce, but takes the disk space of a rewrite in progress if it needs that.
+func (f *flusher) flush(ctx context.Context, before int64) error {
 	// A flush that did not fit without the rewrite gains nothing from abandoning it, and the rewrite may be what frees space.
-	if db.maintenance.running != nil {
-		if err := db.room(db.maintenance.flushNeeds); err != nil {
+	if f.db.rewriter.running != nil {
+		if err := f.db.room(f.neededBytes); err != nil {
 			return err
 		}
 	}
 
-	err := db.flushOnce(ctx, before)
-	if lacksSpace(err) && db.abandonIf(spaceNeeded, (*longWork).writes) {
-		err = db.flushOnce(ctx, before)
+	err := f.flushOnce(ctx, before)
+	if lacksSpace(err) && f.db.rewriter.abandonIf(spaceNeeded, (*longWork).writes) {
+		err = f.flushOnce(ctx, before)
 	}
 
-	db.maintenance.flushNeeds = 0
+	f.neededBytes = 0
 	if lacksSpace(err) {
-		usage, _ := db.opts.FS.GetDiskUsage(db.dir) // If the disk does not report it, room ignores the result.
-		db.maintenance.flushNeeds = int64(usage.AvailBytes) + 1
+		usage, _ := f.db.opts.FS.GetDiskUsage(f.db.dir) // If the disk does not report it, room ignores the result.
+		f.neededBytes = int64(usage.AvailBytes) + 1
 	}
 	return err
 }
 
 // flushOnce moves the samples before a time from the head into parts, one for each slot, and writes a checkpoint. After a
 // crash either all or none of the parts exist; if they do, their marks prevent a replay of their samples.
-func (db *DB) flushOnce(ctx context.Context, before int64) (err error) {
+func (f *flusher) flushOnce(ctx context.Context, before int64) (err error) {
 	begin := time.Now()
-	segment, err := db.cut()
+	segment, err := f.db.cut()
 	if err != nil {
 		return err
 	}
-	if l := db.maintenance.line; l.before != before || l.segment < db.maintenance.checkpointed {
-		db.head.DrawLine(before)
-		db.maintenance.line = line{before: before, segment: segment}
+	if l := f.db.checkpointer.line; l.before != before || l.segment < f.db.checkpointer.segment {
+		f.db.head.DrawLine(before)
+		f.db.checkpointer.line = line{before: before, segment: segment}
 	}
-	width := db.flushWidth(before)
-	f := db.head.StartFlush(before)
+	width := f.rangeBits(before)
+	detached := f.db.head.StartFlush(before)
 	defer func() {
 		if err != nil {
-			f.Abort()
+			detached.Abort()
 		}
 	}()
-	builders, err := db.build(ctx, f, flushCursor{before: before, segment: segment}, width)
+	builders, err := f.build(ctx, detached, flushCursor{before: before, segment: segment}, width)
 	if err != nil {
 		return err
 	}
-	info, parts, err := db.ingest(ctx, builders)
+	info, parts, err := f.db.ingest(ctx, builders)
 	if err != nil {
 		return err
 	}
-	db.parts.add(parts...)
-	f.Done()
+	f.db.parts.add(parts...)
+	detached.Done()
 	if before != maxTime {
-		db.maintenance.flushedBefore = max(db.maintenance.flushedBefore, before)
+		f.flushedBefore = max(f.flushedBefore, before)
 	}
 	info.Duration = time.Since(begin)
-	db.metrics.flushes.Observe(info.Duration.Seconds())
-	if fn := db.opts.Events.Flushed; fn != nil && info.Parts > 0 {
+	f.db.metrics.flushes.Observe(info.Duration.Seconds())
+	if fn := f.db.opts.Events.Flushed; fn != nil && info.Parts > 0 {
 		fn(info)
 	}
 
 	// The checkpoint makes the store the only place of these samples.
-	db.generation.due = db.generation.due || len(parts) > 0
-	db.advanceGeneration()
+	f.db.generation.due = f.db.generation.due || len(parts) > 0
+	f.db.advanceGeneration()
 
 	// The flush counts even if the checkpoint fails, which only makes the next replay longer.
-	db.background("checkpoint", db.checkpointFromLine(ctx))
+	f.db.background("checkpoint", f.db.checkpointer.checkpointFromLine(ctx))
 	return nil
 }
 
@@ -201,15 +219,15 @@ func flushBits(series int, shardBits uint8) uint8 {
 	return min(uint8(max(mathbits.Len(uint(series/perRange)), least)), head.StripeBits, shardBits)
 }
 
-// flushWidth is flushBits for a flush of the samples before a time. There are more ranges if their chunks would take too much
+// rangeBits is flushBits for a flush of the samples before a time. There are more ranges if their chunks would take too much
 // memory, although spilled chunks are then read several times, and the parts get narrower bands.
-func (db *DB) flushWidth(before int64) uint8 {
-	width := flushBits(db.head.Active(), db.ShardBits())
-	if db.opts.SeriesBytes == 0 {
+func (f *flusher) rangeBits(before int64) uint8 {
+	width := flushBits(f.db.head.Active(), f.db.ShardBits())
+	if f.db.opts.SeriesBytes == 0 {
 		return width
 	}
-	ranges := db.head.BytesBefore(before) / max(db.opts.SeriesBytes/4, 1)
-	return min(max(width, uint8(mathbits.Len64(uint64(ranges)))), db.ShardBits())
+	ranges := f.db.head.BytesBefore(before) / max(f.db.opts.SeriesBytes/4, 1)
+	return min(max(width, uint8(mathbits.Len64(uint64(ranges)))), f.db.ShardBits())
 }
 
 // building is the state of a flush that writes tables.
@@ -223,29 +241,29 @@ type building struct {
 }
 
 // build adds the flushed series to a builder for each slot, in 1<<width ranges of shards.
-func (db *DB) build(ctx context.Context, f *head.Flush, m flushCursor, width uint8) (_ []*block.Builder, err error) {
-	b := building{db: db, interrupted: db.interruption(ctx), builders: map[int64]*block.Builder{}, meta: block.Meta{
-		Part:           keys.Part{Tier: keys.Raw, Seq: db.maintenance.nextSeq},
-		ShardBits:      db.ShardBits(),
-		BandBits:       min(db.flushBandBits(), db.ShardBits()-width), // A builder takes only whole bands.
+func (f *flusher) build(ctx context.Context, detached *head.Flush, m flushCursor, width uint8) (_ []*block.Builder, err error) {
+	b := building{db: f.db, interrupted: f.db.interruption(ctx), builders: map[int64]*block.Builder{}, meta: block.Meta{
+		Part:           keys.Part{Tier: keys.Raw, Seq: f.db.parts.nextSeq},
+		ShardBits:      f.db.ShardBits(),
+		BandBits:       min(f.db.flushBandBits(), f.db.ShardBits()-width), // A builder takes only whole bands.
 		FlushedBefore:  m.before,
 		FlushedSegment: m.segment,
 	}}
-	db.maintenance.nextSeq++
-	for range encodingWorkers(db.head.Active(), runtime.GOMAXPROCS(0)) {
+	f.db.parts.nextSeq++
+	for range encodingWorkers(f.db.head.Active(), runtime.GOMAXPROCS(0)) {
 		b.recoders = append(b.recoders, &recoder{
-			slot: db.opts.Slot.Milliseconds(), interrupted: b.interrupted, unprocessed: db.reportUnprocessed,
+			slot: f.db.opts.Slot.Milliseconds(), interrupted: b.interrupted, unprocessed: f.db.reportUnprocessed,
 		})
 	}
 
 	for shard := 0; shard < 1<<width && err == nil; shard++ {
 		shards := &series.ShardSet{Bits: width}
 		shards.Add(series.Shard(shard))
-		err = b.addShards(f, shards)
+		err = b.addShards(detached, shards)
 	}
 	if err == nil && b.format != 0 {
-		if err = db.storeRoom(); err == nil { // On a full disk the mark would wait.
-			err = db.mark(b.format)
+		if err = f.db.storeRoom(); err == nil { // On a full disk the mark would wait.
+			err = f.db.format.add(b.format)
 		}
 	}
 

@@ -25,17 +25,25 @@ const (
 	newestFormat    = formatVersion + withWindows + withDeltas + withWidths + withStarts + withChanges + withCorrections + withBands
 )
 
-// checkFormat rejects a directory with a newer format or another number of shards, and marks a new one. It sets the
+// formatMark mirrors the row keys.Format, which says what a release must be able to read to open the data directory.
+type formatMark struct {
+	db *DB
+
+	features    byte // the sum of withWindows and the like
+	logUpgraded bool // the log has frames of version 3 from now on
+}
+
+// load rejects a directory with a newer format or another number of shards, and marks a new one. It sets the
 // default of Options.ShardBits.
-func (db *DB) checkFormat() error {
-	want := []byte{formatVersion, cmp.Or(db.opts.ShardBits, DefaultShardBits)}
-	got, closer, err := db.store.Get(keys.Format())
+func (f *formatMark) load() error {
+	want := []byte{formatVersion, cmp.Or(f.db.opts.ShardBits, DefaultShardBits)}
+	got, closer, err := f.db.store.Get(keys.Format())
 	if errors.Is(err, pebble.ErrNotFound) {
-		if err := db.store.Set(keys.Format(), want, pebble.Sync); err != nil {
+		if err := f.db.store.Set(keys.Format(), want, pebble.Sync); err != nil {
 			return fmt.Errorf("mark data directory: %w", err)
 		}
-		db.created = true
-		db.shardBits.Store(uint32(want[1]))
+		f.db.created = true
+		f.db.shardBits.Store(uint32(want[1]))
 		return nil
 	}
 	if err != nil {
@@ -49,42 +57,42 @@ func (db *DB) checkFormat() error {
 		return fmt.Errorf("data directory has format %d; this version reads %d to %d", got[0], formatVersion, newestFormat)
 	case got[1] > maxShardBits:
 		return fmt.Errorf("format mark of the data directory has %d shard bits", got[1])
-	case db.opts.ShardBits != 0 && got[1] != db.opts.ShardBits:
-		return fmt.Errorf("data directory was made with %d shard bits, not %d", got[1], db.opts.ShardBits)
+	case f.db.opts.ShardBits != 0 && got[1] != f.db.opts.ShardBits:
+		return fmt.Errorf("data directory was made with %d shard bits, not %d", got[1], f.db.opts.ShardBits)
 	}
-	db.maintenance.format = got[0] - formatVersion
-	db.shardBits.Store(uint32(got[1]))
-	db.mixedWidths.Store(db.maintenance.format&withWidths != 0)
+	f.features = got[0] - formatVersion
+	f.db.shardBits.Store(uint32(got[1]))
+	f.db.mixedWidths.Store(f.features&withWidths != 0)
 	return nil
 }
 
-// mark marks the data directory as one that has something earlier releases can't read.
-func (db *DB) mark(with byte) error {
-	format := db.maintenance.format | with
-	if format == db.maintenance.format {
+// add marks the data directory as one that has something earlier releases can't read.
+func (f *formatMark) add(with byte) error {
+	format := f.features | with
+	if format == f.features {
 		return nil
 	}
-	if err := db.store.Set(keys.Format(), []byte{formatVersion + format, db.ShardBits()}, pebble.Sync); err != nil {
+	if err := f.db.store.Set(keys.Format(), []byte{formatVersion + format, f.db.ShardBits()}, pebble.Sync); err != nil {
 		return fmt.Errorf("mark data directory: %w", err)
 	}
-	db.maintenance.format = format
-	db.mixedWidths.Store(format&withWidths != 0)
+	f.features = format
+	f.db.mixedWidths.Store(format&withWidths != 0)
 	return nil
 }
 
 // upgradeLog makes the log take less space than that of release 0.1.0.
-func (db *DB) upgradeLog() error {
-	if db.maintenance.upgraded {
+func (f *formatMark) upgradeLog() error {
+	if f.logUpgraded {
 		return nil
 	}
 	// On a full disk the mark would wait for space, and hold up the maintenance that frees some.
-	if later := db.maintenance.format&withDeltas == 0 && db.storeRoom() != nil; later {
+	if later := f.features&withDeltas == 0 && f.db.storeRoom() != nil; later {
 		return nil
 	}
-	if err := db.mark(withDeltas); err != nil {
+	if err := f.add(withDeltas); err != nil {
 		return err
 	}
-	db.encoder.Upgrade()
-	db.maintenance.upgraded = true
+	f.db.encoder.Upgrade()
+	f.logUpgraded = true
 	return nil
 }

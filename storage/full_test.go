@@ -302,11 +302,11 @@ func TestLogIsUpgradedWhenThereIsRoom(t *testing.T) {
 	disk := &meteredFS{FS: vfs.NewMem()}
 	db := run(t, disk, Options{})
 	db.Maintain(context.Background(), time.Now())
-	require.Zero(t, db.maintenance.format)
-	require.False(t, db.maintenance.upgraded)
+	require.Zero(t, db.format.features)
+	require.False(t, db.format.logUpgraded)
 
 	disk.free.Store(1 << 30)
 	db.Maintain(context.Background(), time.Now())
-	require.EqualValues(t, withDeltas|withChanges, db.maintenance.format)
-	require.True(t, db.maintenance.upgraded)
+	require.EqualValues(t, withDeltas|withChanges, db.format.features)
+	require.True(t, db.format.logUpgraded)
 }

@@ -189,7 +189,7 @@ func (in *importing) write(ctx context.Context) error {
 	if err := db.room(in.bytes + db.reserve()); err != nil {
 		return fmt.Errorf("import: %w", err)
 	}
-	if err := db.mark(in.format); err != nil {
+	if err := db.format.add(in.format); err != nil {
 		return fmt.Errorf("import: %w", err)
 	}
 	end, err := db.beginChange(in.cause, in.spans()...)
@@ -197,8 +197,8 @@ func (in *importing) write(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("import: %w", err)
 	}
-	builders, err := in.build(db.maintenance.nextSeq)
-	db.maintenance.nextSeq++
+	builders, err := in.build(db.parts.nextSeq)
+	db.parts.nextSeq++
 	clear(in.parts)
 	in.bytes = 0
 	if err != nil {
@@ -215,7 +215,7 @@ func (in *importing) write(ctx context.Context) error {
 		m := p.Meta()
 		changed := chunk.Interval{MinT: m.MinT, MaxT: m.MaxT}.Widen(widths[m.Part.Tier])
 		db.changes.Add(series.Span{Mint: changed.MinT, Maxt: changed.MaxT})
-		db.maintenance.imports.add(floor(m.Part.Start, dayMillis))
+		db.arrivals.imports.add(floor(m.Part.Start, dayMillis))
 	}
 	in.info.Parts += written.Parts
 	in.info.Series += written.Series

@@ -94,7 +94,7 @@ func TestInterruptLeavesWritesAlone(t *testing.T) {
 	db.Interrupt()
 	putTwoSlots(t, db.DB, 3)
 	require.ErrorIs(t, db.Flush(t.Context()), ErrClosed)
-	require.ErrorIs(t, db.checkpointLocked(t.Context()), ErrClosed)
+	require.ErrorIs(t, db.checkpointer.checkpoint(t.Context()), ErrClosed)
 	require.EqualValues(t, 9, db.Stats(1).Head.Samples)
 }
 
@@ -103,7 +103,7 @@ func TestCrashAfterEachInterruptionOfAReplay(t *testing.T) {
 	opts := Options{FS: fs, Retention: century}
 	db := run(t, fs, opts)
 	putTwoSlots(t, db.DB, 3)
-	require.NoError(t, db.checkpointLocked(t.Context()))
+	require.NoError(t, db.checkpointer.checkpoint(t.Context()))
 	putTwoSlots(t, db.DB, 5)
 	want := readAll(t, db.DB)
 	db.stop()
@@ -177,7 +177,7 @@ func TestStartKeepsACheckpointThatIsLargerThanTheLog(t *testing.T) {
 	opts := Options{Retention: century, CheckpointBytes: 1}
 	db := run(t, fs, opts)
 	putTwoSlots(t, db.DB, 5000)
-	require.NoError(t, db.checkpointLocked(t.Context()))
+	require.NoError(t, db.checkpointer.checkpoint(t.Context()))
 	db.stop()
 
 	require.Zero(t, checkpointsAfterStart(t, fs, opts))

@@ -310,7 +310,7 @@ func (db *DB) persistJournal() error {
 	}
 
 	// The mark keeps out earlier releases, which would change samples without recording it.
-	if err := db.mark(withChanges); err != nil {
+	if err := db.format.add(withChanges); err != nil {
 		return err
 	}
 

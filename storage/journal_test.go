@@ -232,11 +232,11 @@ func TestJournalBecomesDurable(t *testing.T) {
 	metered := &meteredFS{FS: disk}
 	db := run(t, metered, opts)
 	second := follow(t, db)
-	require.Zero(t, db.maintenance.format&withChanges, "the disk is full")
+	require.Zero(t, db.format.features&withChanges, "the disk is full")
 
 	metered.free.Store(1 << 30)
 	follow(t, db)
-	require.NotZero(t, db.maintenance.format&withChanges)
+	require.NotZero(t, db.format.features&withChanges)
 	db.checkSpace()
 	writeMinute(t, db, 2)
 
@@ -270,7 +270,7 @@ func TestRetentionOnFullDiskIsRecorded(t *testing.T) {
 	require.Equal(t, startsOf(10*time.Second, 0), h.Rewritten)
 
 	full.Store(false)
-	require.NoError(t, db.dropGone(t.Context()))
+	require.NoError(t, db.obsolete.dropAll(t.Context()))
 	_, h = before.since(t, run(t, disk.CrashClone(vfs.CrashCloneCfg{}), Options{Retention: century}))
 	require.Equal(t, startsOf(10*time.Second, 0), h.Rewritten)
 }

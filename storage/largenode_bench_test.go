@@ -102,5 +102,5 @@ func fillLargeNode(b *testing.B, dir string) {
 		}
 		s.round(at, perWrite, func(f *frame.Frame) { put(b, db, f) })
 	}
-	b.Logf("the checkpoint has %d MiB, and the log %d MiB", db.maintenance.lastCheckpoint>>20, db.wal.Bytes()>>20)
+	b.Logf("the checkpoint has %d MiB, and the log %d MiB", db.checkpointer.bytes>>20, db.wal.Bytes()>>20)
 }

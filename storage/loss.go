@@ -108,7 +108,7 @@ func (db *DB) detectLoss(found replayEvidence) Loss {
 
 	// The store is marked after the WAL has got a segment, and before it gets a journal.
 	_, lastSegment := db.wal.Segments()
-	isMarked := db.maintenance.format&withChanges != 0
+	isMarked := db.format.features&withChanges != 0
 	storeBehind := db.loadGeneration() || found.journal != nil && !isMarked
 	lacksSegments := isMarked && lastSegment == 0 || lastSegment+1 < db.parts.flushCursors().nextSegment()
 	lacksImport := found.journal != nil && db.importedAfter(found.journal.Count())

@@ -139,5 +139,5 @@ func read(db *DB, mint, maxt int64, ms ...*labels.Matcher) (map[string]written, 
 
 // runJob downsamples a day or merges a month, whether or not that is due.
 func runJob(ctx context.Context, db *DB, job downsampleJob) error {
-	return db.withRewriting(ctx, func() error { return db.downsample(ctx, job) })
+	return db.withRewriting(ctx, func() error { return db.downsampler.downsample(ctx, job) })
 }

@@ -29,12 +29,12 @@ func (db *DB) maintainAll(ctx context.Context, now func() time.Time) {
 		if flushed := db.maintainShort(ctx, now()); !flushed {
 			return nil // The day may lack samples, and would soon be sealed again.
 		}
-		report("seal", db.sealDue(ctx, now().UnixMilli()))
-		report("fold", db.downsampleDue(ctx, now))
-		report("fold", db.rebuildDays(ctx, now()))
+		report("seal", db.sealer.runDue(ctx, now().UnixMilli()))
+		report("fold", db.downsampler.runDue(ctx, now))
+		report("fold", db.downsampler.rebuildDays(ctx, now()))
 		report("reclaim", db.dropAppliedCorrections(ctx))
-		report("reclaim", db.reclaim(ctx, now()))
-		report("free expired samples", db.sweep(ctx, now()))
+		report("reclaim", db.reclaimer.runDue(ctx, now()))
+		report("free expired samples", db.sweeper.runDue(ctx, now()))
 		return nil
 	})
 }
@@ -47,49 +47,49 @@ func (db *DB) maintainBesideRewrite(ctx context.Context) {
 	defer db.maintenance.Unlock()
 
 	// Both have the same interval, so maintainAll may just have done it.
-	if time.Since(db.maintenance.maintainedAt) >= maintainInterval/2 {
+	if time.Since(db.maintainedAt) >= maintainInterval/2 {
 		db.maintainShort(ctx, db.opts.Clock.Now())
 	}
 }
 
 // maintainShort does the short work that is due. It returns false if a flush has failed.
 func (db *DB) maintainShort(ctx context.Context, now time.Time) (flushed bool) {
-	db.maintenance.maintainedAt = time.Now()
+	db.maintainedAt = time.Now()
 	// Flushes and imports may have taken the space that a rewrite had counted on.
-	db.abandonIf(spaceNeeded, func(w *longWork) bool { return db.room(w.spare) != nil })
-	db.background("upgrade the log", db.upgradeLog())
+	db.rewriter.abandonIf(spaceNeeded, func(w *longWork) bool { return db.room(w.spare) != nil })
+	db.background("upgrade the log", db.format.upgradeLog())
 	db.maintainJournal()
 
-	s := db.state(now)
+	s := db.flusher.state(now)
 	n := decide(s)
-	if n.flush || now.Sub(db.maintenance.flushedAt) >= settle {
-		db.forgetQuiet(now)
+	if n.flush || now.Sub(db.flusher.flushedAt) >= settle {
+		db.flusher.forgetQuiet(now)
 	}
 	if n.line {
-		db.background("cut", db.drawLine(s.lastEnd()))
+		db.background("cut", db.checkpointer.drawLine(s.lastEnd()))
 	}
 
 	flushed = true
 	if n.flush {
-		err := db.flushLocked(ctx, n.before)
+		err := db.flusher.flush(ctx, n.before)
 		flushed = err == nil
 		db.background("flush", err)
-		db.maintenance.flushedAt = now
+		db.flusher.flushedAt = now
 	} else if n.checkpoint {
-		db.background("checkpoint", db.checkpointLocked(ctx))
+		db.background("checkpoint", db.checkpointer.checkpoint(ctx))
 	}
 
 	db.observe(now)
 	db.evictSummaries()
-	db.background("retention", db.retainLocked(ctx, now))
+	db.background("retention", db.retainer.runDue(ctx, now))
 	return flushed
 }
 
 // observe reads the clock, and notes which days have received samples since the last call.
 func (db *DB) observe(now time.Time) {
-	newTrial := db.observeClock(now)
-	db.maintenance.raw = db.maintenance.raw.update(db.countRaw(), now.UnixMilli(), newTrial)
-	db.maintenance.imports.update(now.UnixMilli())
+	newTrial := db.clockWatch.observe(now)
+	db.arrivals.raw = db.arrivals.raw.update(db.arrivals.countRaw(), now.UnixMilli(), newTrial)
+	db.arrivals.imports.update(now.UnixMilli())
 }
 
 // background reports the failure of background work. An interruption is none, and neither is a rewrite that has to begin again.

@@ -72,7 +72,7 @@ func TestLargeFlushesHaveMoreRanges(t *testing.T) {
 		db := run(t, vfs.NewMem(), Options{Retention: century})
 		scrapeCostly(t, db.DB, define(t, db.DB, nSeries), rounds)
 		db.opts.SeriesBytes = 4 * db.head.BytesBefore(math.MaxInt64) / (1<<width - 1)
-		require.Equal(t, width, db.flushWidth(math.MaxInt64))
+		require.Equal(t, width, db.flusher.rangeBits(math.MaxInt64))
 
 		requireAll := func() {
 			t.Helper()

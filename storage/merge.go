@@ -57,7 +57,7 @@ func (db *DB) newMerge(job rewriteJob) *merge {
 	m := &merge{db: db, inputs: job.inputs, stones: db.deletes.all(), bandBits: db.mergeBandBits(job.inputs), finish: job.finish}
 	m.result = db.newMergeResult(job, m.bandBits)
 	if m.finish == nil {
-		m.finish = db.finisherOf(job.as.Tier)
+		m.finish = finisherOf(job.as.Tier)
 	}
 	for _, p := range job.inputs {
 		m.expired = append(m.expired, db.policies.Load().hiding(p))

@@ -54,11 +54,11 @@ func (l mergeLoad) open(tb testing.TB) *DB {
 	}
 	r := rand.New(rand.NewPCG(1, 1))
 	for n := range int64(l.parts) {
-		name := keys.Part{Tier: l.tier, Start: monthOf(midnight) + n*testSlot, Seq: db.maintenance.nextSeq}
+		name := keys.Part{Tier: l.tier, Start: monthOf(midnight) + n*testSlot, Seq: db.parts.nextSeq}
 		if l.tier != keys.Raw {
 			name.Start = monthOf(midnight) + n*dayMillis
 		}
-		db.maintenance.nextSeq++
+		db.parts.nextSeq++
 		b := db.newBuilder(block.Meta{Part: name, ShardBits: 1})
 		for target := range slices.Chunk(all, seriesPerTarget) {
 			chunks := l.chunks(tb, r, name.Start)
@@ -89,7 +89,7 @@ func (l mergeLoad) chunks(tb testing.TB, r *rand.Rand, start int64) (alternative
 		chunks := []chunk.Chunk{c}
 		if l.tier != keys.Raw {
 			var err error
-			chunks, _, err = new(DB).downsampleTo(windowWidth, new(int64))(chunk.Series{Chunks: chunks})
+			chunks, _, err = downsampleTo(windowWidth, new(int64))(chunk.Series{Chunks: chunks})
 			require.NoError(tb, err)
 		}
 		alternatives = append(alternatives, chunks)

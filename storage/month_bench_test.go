@@ -42,7 +42,7 @@ func (l monthLoad) shape(tb testing.TB, kind, firstDay, days int) (windows, dail
 	if l.shortLived {
 		length = hour
 	}
-	finish := new(DB).downsampleTo(windowWidth, new(int64))
+	finish := downsampleTo(windowWidth, new(int64))
 
 	var all []chunk.Chunk
 	value := 1e8
@@ -97,8 +97,8 @@ func (l monthLoad) open(tb testing.TB) *running {
 	shapes := map[shapeKey][2][]chunk.Chunk{}
 	all := l.labels()
 	for n := range monthDays {
-		name := keys.Part{Tier: keys.M5, Start: monthOf(midnight), Seq: db.maintenance.nextSeq}
-		db.maintenance.nextSeq++
+		name := keys.Part{Tier: keys.M5, Start: monthOf(midnight), Seq: db.parts.nextSeq}
+		db.parts.nextSeq++
 		if !l.moved {
 			name.Start += int64(n) * dayMillis
 		}

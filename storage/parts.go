@@ -79,6 +79,8 @@ type partList struct {
 		sync.RWMutex
 		parts []*part // immutable; replaced as a whole
 	}
+	// nextSeq is the sequence number of the next parts to be written. DB.maintenance guards it.
+	nextSeq uint32
 }
 
 func (l *partList) snapshot() []*part {
@@ -142,9 +144,9 @@ func (db *DB) supersede(old []*part, successors ...*part) {
 		p.use.Lock() // Waits for readers; later ones see that the part is gone.
 		p.gone, p.successors = true, successors
 		p.use.Unlock()
-		db.maintenance.gone = append(db.maintenance.gone, p.Meta().Part)
+		db.obsolete.names = append(db.obsolete.names, p.Meta().Part)
 		if p.days != nil {
-			db.maintenance.gone = append(db.maintenance.gone, p.days.Meta().Part)
+			db.obsolete.names = append(db.obsolete.names, p.days.Meta().Part)
 		}
 		if len(successors) == 0 {
 			db.changes.Add(p.span())
@@ -154,29 +156,37 @@ func (db *DB) supersede(old []*part, successors ...*part) {
 	}
 }
 
-// dropGone deletes parts that were removed from the list, in that order: a part that replaces others must stay until they
+// obsoleteParts has the parts that were removed from the list, but are still on disk. They would be back after a restart, so
+// whatever hides their samples must be kept until they are deleted.
+type obsoleteParts struct {
+	db *DB
+
+	names []keys.Part // in the order of their removal
+}
+
+// dropAll deletes parts that were removed from the list, in that order: a part that replaces others must stay until they
 // are deleted. After an error the rest is left for the next call.
-func (db *DB) dropGone(ctx context.Context) error {
-	for len(db.maintenance.gone) > 0 {
-		if err := db.dropFirstGone(ctx); err != nil {
+func (o *obsoleteParts) dropAll(ctx context.Context) error {
+	for len(o.names) > 0 {
+		if err := o.dropFirst(ctx); err != nil {
 			return err
 		}
 	}
-	db.logRewrites()
+	o.db.logRewrites()
 	return nil
 }
 
-func (db *DB) dropFirstGone(ctx context.Context) error {
-	if err := block.Drop(ctx, db.store, db.maintenance.gone[0]); err != nil {
+func (o *obsoleteParts) dropFirst(ctx context.Context) error {
+	if err := block.Drop(ctx, o.db.store, o.names[0]); err != nil {
 		return err
 	}
-	db.maintenance.gone = db.maintenance.gone[1:]
+	o.names = o.names[1:]
 	return nil
 }
 
 // dropReplaced deletes parts that others have replaced but a crash left on disk, and returns the valid ones. Older parts are
 // deleted first: such a part may be the only one that says that an even older one is replaced.
-func (db *DB) dropReplaced(ctx context.Context, metas []block.Meta) ([]block.Meta, error) {
+func (o *obsoleteParts) dropReplaced(ctx context.Context, metas []block.Meta) ([]block.Meta, error) {
 	replaced := map[keys.Part]bool{}
 	for _, m := range metas {
 		for _, p := range m.Replaces {
@@ -186,9 +196,9 @@ func (db *DB) dropReplaced(ctx context.Context, metas []block.Meta) ([]block.Met
 	gone := func(m block.Meta) bool { return replaced[m.Part] }
 	for _, m := range metas {
 		if gone(m) {
-			db.maintenance.gone = append(db.maintenance.gone, m.Part)
+			o.names = append(o.names, m.Part)
 		}
 	}
-	slices.SortFunc(db.maintenance.gone, func(a, b keys.Part) int { return cmp.Compare(a.Seq, b.Seq) })
-	return slices.DeleteFunc(metas, gone), db.dropGone(ctx)
+	slices.SortFunc(o.names, func(a, b keys.Part) int { return cmp.Compare(a.Seq, b.Seq) })
+	return slices.DeleteFunc(metas, gone), o.dropAll(ctx)
 }

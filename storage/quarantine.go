@@ -51,7 +51,7 @@ func (db *DB) unreadable(err error) {
 		if bad.Part.Tier != keys.D1 { // Windows of a day only repeat another part.
 			db.lostParts = append(db.lostParts, db.newLostPart(m))
 		}
-		db.maintenance.nextSeq = max(db.maintenance.nextSeq, bad.Part.Seq+1) // A restore of its day must not reuse its keys.
+		db.parts.nextSeq = max(db.parts.nextSeq, bad.Part.Seq+1) // A restore of its day must not reuse its keys.
 		db.quarantinePart(db.newPart(m))
 		db.damaged(m, err)
 	}
@@ -74,7 +74,7 @@ func (db *DB) SetAside(name string) error {
 	defer db.maintenance.Unlock()
 	for _, p := range db.parts.snapshot() {
 		if p.Meta().Part.String() == name {
-			db.abandonReaderOf(p)
+			db.rewriter.abandonReaderOf(p)
 			end := db.beginRewrite(p.span())
 			db.quarantinePart(p)
 			db.parts.replace([]*part{p})
@@ -98,12 +98,12 @@ func (db *DB) DropAside(ctx context.Context, name string) error {
 	if p == nil {
 		return nil
 	}
-	if err := db.settleLog(ctx, []*part{p}); err != nil {
+	if err := db.checkpointer.settleLog(ctx, []*part{p}); err != nil {
 		db.quarantinePart(p)
 		return fmt.Errorf("drop damaged part %s: %w", name, err)
 	}
 	db.supersede([]*part{p})
-	return db.dropGone(ctx)
+	return db.obsolete.dropAll(ctx)
 }
 
 // LostPart is a part with a corrupt header. It stays on disk, but reads neither find its samples nor fail.

@@ -16,6 +16,14 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
+// reclaimer keeps the list of dropped shards, and frees the space of their rows. DropShards only hides them.
+type reclaimer struct {
+	db *DB
+
+	dropped dropped   // immutable; replaced as a whole
+	dueAt   time.Time // time of the next check for space to free
+}
+
 // dropped has the dropped shards: samples of a shard in parts with a sequence number below the value are hidden, whether
 // their rows are deleted yet or not. Later parts are not affected. On disk it is a single row.
 type dropped map[series.Shard]uint32
@@ -91,26 +99,26 @@ func (d dropped) nextSeq() uint32 {
 	return n
 }
 
-func (db *DB) loadDropped() error {
-	value, closer, err := db.store.Get(keys.Dropped())
+func (r *reclaimer) load() error {
+	value, closer, err := r.db.store.Get(keys.Dropped())
 	if errors.Is(err, pebble.ErrNotFound) {
-		db.maintenance.dropped = dropped{}
+		r.dropped = dropped{}
 		return nil
 	}
 	if err != nil {
 		return fmt.Errorf("read dropped shards: %w", err)
 	}
 	defer closer.Close()
-	db.maintenance.dropped, err = DecodeDropped(value, db.ShardBits())
+	r.dropped, err = DecodeDropped(value, r.db.ShardBits())
 	return err
 }
 
 // setDropped makes d effective, first on disk.
-func (db *DB) setDropped(d dropped) error {
-	if err := db.store.Set(keys.Dropped(), d.encode(db.ShardBits()), pebble.Sync); err != nil {
+func (r *reclaimer) setDropped(d dropped) error {
+	if err := r.db.store.Set(keys.Dropped(), d.encode(r.db.ShardBits()), pebble.Sync); err != nil {
 		return fmt.Errorf("write dropped shards: %w", err)
 	}
-	db.maintenance.dropped = d
+	r.dropped = d
 	return nil
 }
 
@@ -127,7 +135,7 @@ func (db *DB) Holdings(ctx context.Context) (Holdings, error) {
 		return Holdings{}, err
 	}
 	defer db.maintenance.Unlock()
-	h := Holdings{Shards: &series.ShardSet{Bits: db.ShardBits()}, Before: db.maintenance.nextSeq}
+	h := Holdings{Shards: &series.ShardSet{Bits: db.ShardBits()}, Before: db.parts.nextSeq}
 	for _, p := range db.parts.snapshot() {
 		if err := ctx.Err(); err != nil {
 			return h, err
@@ -159,9 +167,9 @@ func (db *DB) DropShards(ctx context.Context, shards *series.ShardSet, before ui
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	d, n := maps.Clone(db.maintenance.dropped), 0
+	d, n := maps.Clone(db.reclaimer.dropped), 0
 	for s := range shards.Within(db.ShardBits()).All() {
-		if before := min(before, db.maintenance.nextSeq); d[s] < before {
+		if before := min(before, db.parts.nextSeq); d[s] < before {
 			d[s] = before
 			n++
 		}
@@ -172,8 +180,8 @@ func (db *DB) DropShards(ctx context.Context, shards *series.ShardSet, before ui
 	if err := db.storeRoom(); err != nil {
 		return fmt.Errorf("drop shards: %w", err)
 	}
-	db.abandonIf(shardsDropped, func(w *longWork) bool { return w.escapesDrop(before) })
-	if err := db.setDropped(d); err != nil {
+	db.rewriter.abandonIf(shardsDropped, func(w *longWork) bool { return w.escapesDrop(before) })
+	if err := db.reclaimer.setDropped(d); err != nil {
 		return err
 	}
 	for _, p := range db.parts.snapshot() {
@@ -206,27 +214,27 @@ type DropInfo struct {
 	Duration time.Duration
 }
 
-// reclaim frees the space of dropped shards in one part. Tables that have nothing else are deleted, which costs nothing. For
+// runDue frees the space of dropped shards in one part. Tables that have nothing else are deleted, which costs nothing. For
 // rows that share tables with others the part is rewritten if it is worth it, unless its day is yet to be sealed: the seal
 // leaves the shards out.
-func (db *DB) reclaim(ctx context.Context, now time.Time) error {
-	if now.Before(db.maintenance.reclaimAt) || len(db.maintenance.dropped) == 0 {
+func (r *reclaimer) runDue(ctx context.Context, now time.Time) error {
+	if now.Before(r.dueAt) || len(r.dropped) == 0 {
 		return nil
 	}
-	db.maintenance.reclaimAt = now.Add(reclaimEvery)
+	r.dueAt = now.Add(reclaimEvery)
 	perDay := map[int64]int{}
-	all := db.parts.snapshot()
+	all := r.db.parts.snapshot()
 	for _, p := range all {
 		perDay[floor(p.Meta().Part.Start, dayMillis)]++
 	}
 	var errs []error // An error in one part must not stop the others.
 	for _, p := range all {
-		if p.Hidden() == nil || p.reclaimed || !db.parts.contains(p) { // It may have gone during a rewrite that failed.
+		if p.Hidden() == nil || p.reclaimed || !r.db.parts.contains(p) { // It may have gone during a rewrite that failed.
 			continue
 		}
 		begin, start := time.Now(), floor(p.Meta().Part.Start, dayMillis)
-		settled := perDay[start] == 1 && now.UnixMilli() >= start+dayMillis+db.opts.SealAfter.Milliseconds()
-		info, err := db.reclaimPart(ctx, p, settled)
+		settled := perDay[start] == 1 && now.UnixMilli() >= start+dayMillis+r.db.opts.SealAfter.Milliseconds()
+		info, err := r.reclaimPart(ctx, p, settled)
 		if restartable(err) {
 			return errors.Join(errs...)
 		}
@@ -235,25 +243,25 @@ func (db *DB) reclaim(ctx context.Context, now time.Time) error {
 		}
 		if info.Freed > 0 {
 			info.Duration = time.Since(begin)
-			db.metrics.reclaimed(info)
-			if f := db.opts.Events.Dropped; f != nil {
+			r.db.metrics.reclaimed(info)
+			if f := r.db.opts.Events.Dropped; f != nil {
 				f(info)
 			}
-			db.maintenance.reclaimAt = now.Add(reclaimPause * info.Duration)
+			r.dueAt = now.Add(reclaimPause * info.Duration)
 			return errors.Join(errs...)
 		}
 	}
-	return errors.Join(append(errs, db.forgetDropped())...)
+	return errors.Join(append(errs, r.forgetDropped())...)
 }
 
 // reclaimPart frees what it can; settled says that the part will not be rewritten for another reason.
-func (db *DB) reclaimPart(ctx context.Context, p *part, settled bool) (info DropInfo, err error) {
+func (r *reclaimer) reclaimPart(ctx context.Context, p *part, settled bool) (info DropInfo, err error) {
 	info.Part = p.Meta().Part.String()
 	var left int64
-	if info.Freed, left, err = p.Trim(ctx, db.store); err != nil {
+	if info.Freed, left, err = p.Trim(ctx, r.db.store); err != nil {
 		return info, err
 	}
-	empty, err := db.emptied(p)
+	empty, err := r.emptied(p)
 	switch {
 	case err != nil:
 		return info, err
@@ -264,11 +272,11 @@ func (db *DB) reclaimPart(ctx context.Context, p *part, settled bool) (info Drop
 		return info, nil
 	}
 	// This frees space, so it may use the reserve.
-	if err := db.rewriteRoom([]*part{p}, storeMargin); err != nil && !empty {
+	if err := r.db.rewriter.room([]*part{p}, storeMargin); err != nil && !empty {
 		return info, err
 	}
 	before := p.bytes()
-	successor, err := db.rewrite(ctx, cleanupOf(p))
+	successor, err := r.db.rewriter.rewrite(ctx, cleanupOf(p))
 	if err != nil {
 		return info, err
 	}
@@ -276,14 +284,14 @@ func (db *DB) reclaimPart(ctx context.Context, p *part, settled bool) (info Drop
 		info.Written = successor.bytes()
 	}
 	info.Freed += before - info.Written
-	return info, db.dropInputs(ctx)
+	return info, r.db.rewriter.dropInputs(ctx)
 }
 
 // emptied reports whether all samples of the part are hidden.
-func (db *DB) emptied(p *part) (bool, error) {
-	shards, err := p.Shards(db.store)
+func (r *reclaimer) emptied(p *part) (bool, error) {
+	shards, err := p.Shards(r.db.store)
 	if err != nil {
-		return false, db.readError("list shards of", p, err)
+		return false, r.db.readError("list shards of", p, err)
 	}
 	hidden := p.Hidden()
 	for s := range shards.All() {
@@ -295,27 +303,27 @@ func (db *DB) emptied(p *part) (bool, error) {
 }
 
 // forgetDropped removes entries of shards that have nothing left to hide.
-func (db *DB) forgetDropped() error {
-	if len(db.maintenance.gone) > 0 {
+func (r *reclaimer) forgetDropped() error {
+	if len(r.db.obsolete.names) > 0 {
 		return nil // The hidden samples would be back after a restart.
 	}
 	left := dropped{}
-	for _, p := range db.parts.snapshot() {
+	for _, p := range r.db.parts.snapshot() {
 		if p.Hidden() == nil {
 			continue
 		}
-		shards, err := p.Shards(db.store)
+		shards, err := p.Shards(r.db.store)
 		if err != nil {
-			return db.readError("list shards of", p, err)
+			return r.db.readError("list shards of", p, err)
 		}
 		for s := range shards.All() {
-			if before, ok := db.maintenance.dropped[s]; ok && p.Meta().Part.Seq < before {
+			if before, ok := r.dropped[s]; ok && p.Meta().Part.Seq < before {
 				left[s] = before
 			}
 		}
 	}
-	if len(left) == len(db.maintenance.dropped) {
+	if len(left) == len(r.dropped) {
 		return nil
 	}
-	return db.setDropped(left)
+	return r.setDropped(left)
 }

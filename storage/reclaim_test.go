@@ -92,7 +92,7 @@ func TestDropShards(t *testing.T) {
 			maintain(db.DB, midnight+20*dayMillis)
 			require.Equal(t, want, readAll(t, db.DB), "after the space was freed")
 			require.Equal(t, sealed, len(told) > 0, "a part that will be sealed is not rewritten first")
-			require.Empty(t, db.maintenance.dropped, "no dropped shard is left on disk")
+			require.Empty(t, db.reclaimer.dropped, "no dropped shard is left on disk")
 			requireDays(t, db.DB, 2)
 			values, err := db.LabelValues(ctx, "i", series.Selector{Mint: math.MinInt64, Maxt: math.MaxInt64})
 			require.NoError(t, err)
@@ -165,7 +165,7 @@ func TestReclaimIsWorthIt(t *testing.T) {
 	db.stop()
 	db = run(t, mem, Options{Retention: century})
 	require.Equal(t, want, readAll(t, db.DB))
-	require.Len(t, db.maintenance.dropped, 1)
+	require.Len(t, db.reclaimer.dropped, 1)
 }
 
 func storeBytes(t *testing.T, fs vfs.FS) (total int64) {
@@ -285,7 +285,7 @@ func TestPowerLossWhileDropping(t *testing.T) {
 	require.NoError(t, db.Flush(ctx))
 	put(t, db.DB, row(refs, midnight+5*dayMillis, 1)) // This sample stays in the log.
 	db.maintenance.Lock()
-	db.maintenance.checkpointed = 0 // As if the last flush had not written its checkpoint.
+	db.checkpointer.segment = 0 // As if the last flush had not written its checkpoint.
 	db.maintenance.Unlock()
 	shards := someShards(40)
 	all := readAll(t, db.DB)
@@ -300,7 +300,7 @@ func TestPowerLossWhileDropping(t *testing.T) {
 	set(&dropped)
 	for i := range 10 { // Not late enough to flush the head.
 		db.maintenance.Lock()
-		err := db.reclaim(ctx, time.UnixMilli(midnight+20*dayMillis).Add(time.Duration(i)*time.Hour))
+		err := db.reclaimer.runDue(ctx, time.UnixMilli(midnight+20*dayMillis).Add(time.Duration(i)*time.Hour))
 		db.maintenance.Unlock()
 		require.NoError(t, err)
 	}
@@ -366,7 +366,7 @@ func TestDropsAgainstModel(t *testing.T) {
 					maps.DeleteFunc(inParts, func(ls string, _ written) bool { return whole.Has(series.Labels(ls).Fingerprint()) })
 				case 3:
 					db.maintenance.Lock()
-					require.NoError(t, db.reclaim(ctx, time.UnixMilli(longAgo+20*dayMillis).Add(time.Duration(step)*time.Hour)))
+					require.NoError(t, db.reclaimer.runDue(ctx, time.UnixMilli(longAgo+20*dayMillis).Add(time.Duration(step)*time.Hour)))
 					db.maintenance.Unlock()
 				case 4:
 					db.stop()

@@ -66,10 +66,10 @@ func (c reopening) run(b *testing.B) {
 	logged, begin := db.wal.Bytes()-created, time.Now()
 	if c.checkpoint {
 		db.maintenance.Lock()
-		require.NoError(b, db.checkpointLocked(context.Background()))
+		require.NoError(b, db.checkpointer.checkpoint(context.Background()))
 		db.maintenance.Unlock()
 	}
-	took, size := time.Since(begin), db.maintenance.lastCheckpoint
+	took, size := time.Since(begin), db.checkpointer.bytes
 	db.stop()
 	if c.checkpoint {
 		defer b.ReportMetric(float64(size)/float64(len(refs)), "checkpoint-B/series")

@@ -93,10 +93,10 @@ func (db *DB) replay(ctx context.Context, ms flushCursors) (ReplayInfo, error) {
 	db.recordLoss(loss)
 	db.openJournal(found.journal, loss)
 
-	db.maintenance.checkpointed, db.maintenance.lastCheckpoint = stats.Checkpoint, checkpointBytes
+	db.checkpointer.segment, db.checkpointer.bytes = stats.Checkpoint, checkpointBytes
 	// A stop between a flush and its checkpoint leaves the flushed samples in the log, for each start to read again. A finished
 	// checkpoint from the line looks the same, but then the head is still small, and another one is cheap.
-	db.maintenance.staleLog = ms.keep(stats.Checkpoint) != nil
+	db.checkpointer.staleLog = ms.keep(stats.Checkpoint) != nil
 
 	info.Segments, info.Records, info.Damaged = stats.Segments, stats.Records, stats.Damaged
 	info.Series, info.ExcessBytes = db.head.Stats().Series, db.excessBytes()

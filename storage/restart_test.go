@@ -157,7 +157,7 @@ func TestHeadIsTheSameAfterReopen(t *testing.T) {
 		// Buffered late samples may have become one more chunk for each series.
 		require.LessOrEqual(t, db.Stats(1).Head.Chunks, stats.Chunks+int64(len(refs)))
 		db.maintenance.Lock()
-		require.NoError(t, db.checkpointLocked(context.Background()))
+		require.NoError(t, db.checkpointer.checkpoint(context.Background()))
 		db.maintenance.Unlock()
 	}
 }

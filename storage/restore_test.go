@@ -33,7 +33,7 @@ func newSpilledStore(t *testing.T) *spilledStore {
 	s.refs = define(t, s.DB, 300)
 	s.fill(t, 0, 130)
 	s.maintenance.Lock()
-	require.NoError(t, s.checkpointLocked(context.Background()))
+	require.NoError(t, s.checkpointer.checkpoint(context.Background()))
 	s.maintenance.Unlock()
 	s.fill(t, 130, 260)
 	return s
@@ -90,7 +90,7 @@ func TestDamagedScratchFileIsRestoredFromTheLog(t *testing.T) {
 		"by a checkpoint": {999, func(s *spilledStore) error {
 			s.maintenance.Lock()
 			defer s.maintenance.Unlock()
-			return s.checkpointLocked(context.Background())
+			return s.checkpointer.checkpoint(context.Background())
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"math"
 	"slices"
+	"sync/atomic"
 	"time"
 )
 
@@ -57,7 +58,7 @@ type Extent struct {
 
 // Extent returns how old and how large the data is.
 func (db *DB) Extent() Extent {
-	e := Extent{Oldest: map[time.Duration]int64{}, Newest: math.MinInt64, LimitReached: db.limitReached.Load()}
+	e := Extent{Oldest: map[time.Duration]int64{}, Newest: math.MinInt64, LimitReached: db.retainer.limitReached.Load()}
 	if t := db.head.OldestSample(); t != math.MaxInt64 {
 		e.Oldest[0] = t
 	}
@@ -75,6 +76,18 @@ func (db *DB) Extent() Extent {
 		e.Bytes += p.bytes()
 	}
 	return e
+}
+
+// retainer enforces the Retention: it drops whole parts that are too old, or that exceed the size limit.
+type retainer struct {
+	db *DB
+
+	// sizeDrops has the drops that SizeCut reports. They are sorted by time, and each reaches less far than the one before.
+	sizeDrops []sizeDrop
+
+	// These two may be read without the maintenance lock.
+	keptFrom     atomic.Int64 // the time before which parts have been dropped
+	limitReached atomic.Int64 // see Extent.LimitReached
 }
 
 // retained is a part as seen by expired and foldable.
@@ -120,68 +133,68 @@ func expired(parts []retained, before func(width int64) int64, excess int64) (go
 	return gone
 }
 
-func (db *DB) retainLocked(ctx context.Context, now time.Time) error {
-	if err := db.dropGone(ctx); err != nil {
+func (r *retainer) runDue(ctx context.Context, now time.Time) error {
+	if err := r.db.obsolete.dropAll(ctx); err != nil {
 		return err
 	}
-	parts := db.parts.snapshot()
+	parts := r.db.parts.snapshot()
 	list := retainedOf(parts)
-	before, limit := db.expiryAt(now), db.retention.Load().Bytes
+	before, limit := r.expiryAt(now), r.db.retention.Load().Bytes
 	excess := oversize(list, limit)
-	if excess > 0 && db.downsamplesNext(list, now) {
+	if excess > 0 && r.downsamplesNext(list, now) {
 		// Downsampling frees space and loses less. It can wait for the rewrite of a day, but not for that of a month.
 		excess = 0
-		db.abandonIf(sizeExceeded, (*longWork).rewritesOnlyWindows)
+		r.db.rewriter.abandonIf(sizeExceeded, (*longWork).rewritesOnlyWindows)
 	}
 
 	// A part that is only removed from the list would be back after a restart, so each is deleted at once.
-	for _, i := range db.allowed(list, expired(list, before, excess)) {
+	for _, i := range r.allowed(list, expired(list, before, excess)) {
 		p := parts[i]
-		db.abandonReaderOf(p)
-		db.keptFrom.Store(max(db.keptFrom.Load(), p.Meta().MaxT+1))
+		r.db.rewriter.abandonReaderOf(p)
+		r.keptFrom.Store(max(r.keptFrom.Load(), p.Meta().MaxT+1))
 		if list[i].maxT >= before(list[i].width) {
-			db.recordSizeDrop(sizeDrop{at: db.opts.Clock.Now().UnixMilli(), before: list[i].maxT + 1})
+			r.recordSizeDrop(sizeDrop{at: r.db.opts.Clock.Now().UnixMilli(), before: list[i].maxT + 1})
 		}
-		if list[i].maxT >= db.expiry(now)(list[i].width) {
-			db.limitReached.Store(limit)
+		if list[i].maxT >= r.db.expiry(now)(list[i].width) {
+			r.limitReached.Store(limit)
 		}
-		db.supersede([]*part{p})
-		if err := db.dropGone(ctx); err != nil {
+		r.db.supersede([]*part{p})
+		if err := r.db.obsolete.dropAll(ctx); err != nil {
 			return err
 		}
-		if f := db.opts.Events.Retained; f != nil {
+		if f := r.db.opts.Events.Retained; f != nil {
 			f(p.Meta().Part.String())
 		}
-		db.metrics.retained.Inc()
+		r.db.metrics.retained.Inc()
 	}
 	return nil
 }
 
 // expiryAt is expiry for a clock that may be wrong.
-func (db *DB) expiryAt(now time.Time) func(width int64) int64 {
-	if db.clockOnTrial() {
+func (r *retainer) expiryAt(now time.Time) func(width int64) int64 {
+	if r.db.clockWatch.onTrial() {
 		return func(int64) int64 { return math.MinInt64 }
 	}
-	return db.expiry(db.opts.Clock.Reached(now))
+	return r.db.expiry(r.db.opts.Clock.Reached(now))
 }
 
 // downsamplesNext reports whether raw samples are due for downsampling.
-func (db *DB) downsamplesNext(parts []retained, now time.Time) bool {
-	policy := db.downsamplePolicy(parts, now.UnixMilli())
+func (r *retainer) downsamplesNext(parts []retained, now time.Time) bool {
+	policy := r.db.downsampler.policy(parts, now.UnixMilli())
 	job, ok := policy.next(parts)
 	return ok && job.samples
 }
 
 // allowed returns those of the expired parts that Options.MayDrop lets go.
-func (db *DB) allowed(parts []retained, expired []int) []int {
-	if db.opts.MayDrop == nil || len(expired) == 0 {
+func (r *retainer) allowed(parts []retained, expired []int) []int {
+	if r.db.opts.MayDrop == nil || len(expired) == 0 {
 		return expired
 	}
 	maxT := int64(math.MinInt64)
 	for _, i := range expired {
 		maxT = max(maxT, parts[i].maxT)
 	}
-	before := db.opts.MayDrop(maxT + 1)
+	before := r.db.opts.MayDrop(maxT + 1)
 	return slices.DeleteFunc(expired, func(i int) bool { return parts[i].maxT >= before })
 }
 
@@ -221,7 +234,7 @@ func (db *DB) expiry(now time.Time) func(width int64) int64 {
 // KeptFrom returns the time from which on retention has dropped nothing, whether for age or for size. Other nodes may have
 // more samples from before it.
 func (db *DB) KeptFrom(now time.Time) int64 {
-	return max(db.keptFrom.Load(), db.opts.Clock.Reached(now).Add(-db.retention.Load().longest()).UnixMilli())
+	return max(db.retainer.keptFrom.Load(), db.opts.Clock.Reached(now).Add(-db.retention.Load().longest()).UnixMilli())
 }
 
 // sizeDrop says that retention has dropped a part for the size limit. Both times are Unix milliseconds.
@@ -231,12 +244,12 @@ type sizeDrop struct {
 }
 
 // recordSizeDrop remembers a drop, and forgets the earlier ones that reached no further. The maintenance lock must be held.
-func (db *DB) recordSizeDrop(d sizeDrop) {
-	drops := db.maintenance.sizeDrops
+func (r *retainer) recordSizeDrop(d sizeDrop) {
+	drops := r.sizeDrops
 	for n := len(drops); n > 0 && (drops[n-1].before <= d.before || n >= maxSizeDrops); n-- {
 		d.before, drops = max(d.before, drops[n-1].before), drops[:n-1]
 	}
-	db.maintenance.sizeDrops = append(drops, d)
+	r.sizeDrops = append(drops, d)
 }
 
 // maxSizeDrops bounds the remembered drops. Beyond it, the last one counts as if it were repeated.
@@ -261,19 +274,19 @@ func (db *DB) SizeCut(since int64) (SizeCut, error) {
 	}
 	defer db.maintenance.Unlock()
 
-	for _, d := range db.maintenance.sizeDrops {
+	for _, d := range db.retainer.sizeDrops {
 		if d.at >= since {
 			cut.Before = max(cut.Before, d.before)
 		}
 	}
 
 	now, list := db.opts.Clock.Now(), retainedOf(db.parts.snapshot())
-	before, excess := db.expiryAt(now), oversize(list, limit)
+	before, excess := db.retainer.expiryAt(now), oversize(list, limit)
 	for _, i := range expired(list, before, excess) {
 		if p := list[i]; p.maxT >= before(p.width) {
 			cut.Before = max(cut.Before, p.maxT+1)
 		}
 	}
-	cut.Provisional = excess > 0 && db.downsamplesNext(list, now)
+	cut.Provisional = excess > 0 && db.retainer.downsamplesNext(list, now)
 	return cut, nil
 }

@@ -15,6 +15,13 @@ import (
 // and to install its result. Short work goes on in between, and abandons the long work if that is in its way. The package
 // documentation lists these cases, and says why no others matter.
 
+// rewriter replaces parts by one for the jobs that need that, and keeps track of the long work in progress.
+type rewriter struct {
+	db *DB
+
+	running *longWork // nil unless long work has released the maintenance lock
+}
+
 // abandonReason is the error of abandoned work, and the label of its metric.
 type abandonReason string
 
@@ -80,8 +87,8 @@ func (db *DB) withRewriting(ctx context.Context, step func() error) error {
 // runUnlocked releases the maintenance lock while run does long work, which must call interrupted often and stop at its error.
 // The caller is a step of withRewriting. Afterwards, all that it has read under the lock may be outdated, except that the inputs
 // still exist if there is no error. After an error the builders have been discarded.
-func (db *DB) runUnlocked(ctx context.Context, w *longWork, run func(interrupted func() error) error) error {
-	ended := db.interruption(ctx)
+func (r *rewriter) runUnlocked(ctx context.Context, w *longWork, run func(interrupted func() error) error) error {
+	ended := r.db.interruption(ctx)
 	interrupted := func() error {
 		if reason := w.abandoned.Load(); reason != nil {
 			return *reason
@@ -90,10 +97,10 @@ func (db *DB) runUnlocked(ctx context.Context, w *longWork, run func(interrupted
 	}
 
 	w.stopped = make(chan struct{})
-	db.maintenance.running = w
+	r.running = w
 	err := func() error {
-		db.maintenance.Unlock()
-		defer db.maintenance.Lock()
+		r.db.maintenance.Unlock()
+		defer r.db.maintenance.Lock()
 		defer close(w.stopped)
 
 		err := run(interrupted)
@@ -102,7 +109,7 @@ func (db *DB) runUnlocked(ctx context.Context, w *longWork, run func(interrupted
 		}
 		return err
 	}()
-	db.maintenance.running = nil
+	r.running = nil
 
 	if reason := w.abandoned.Load(); reason != nil {
 		return *reason
@@ -112,8 +119,8 @@ func (db *DB) runUnlocked(ctx context.Context, w *longWork, run func(interrupted
 
 // abandonIf abandons the long work in progress if a condition holds for it, and reports whether it did. The work has then stopped
 // reading its inputs, and its files are removed. The caller holds the maintenance lock.
-func (db *DB) abandonIf(reason abandonReason, inTheWay func(*longWork) bool) bool {
-	w := db.maintenance.running
+func (r *rewriter) abandonIf(reason abandonReason, inTheWay func(*longWork) bool) bool {
+	w := r.running
 	if w == nil || !inTheWay(w) {
 		return false
 	}
@@ -121,17 +128,17 @@ func (db *DB) abandonIf(reason abandonReason, inTheWay func(*longWork) bool) boo
 	w.abandoned.Store(&reason)
 	<-w.stopped
 	w.output.discard() // It may have been complete, and waiting for the lock.
-	db.maintenance.running = nil
+	r.running = nil
 
 	if w.writes() {
-		db.metrics.abandoned.WithLabelValues(string(reason)).Inc()
+		r.db.metrics.abandoned.WithLabelValues(string(reason)).Inc()
 	}
 	return true
 }
 
 // abandonReaderOf abandons the long work that reads a part which is about to be removed.
-func (db *DB) abandonReaderOf(p *part) {
-	db.abandonIf(inputRemoved, func(w *longWork) bool { return slices.Contains(w.inputs, p) })
+func (r *rewriter) abandonReaderOf(p *part) {
+	r.abandonIf(inputRemoved, func(w *longWork) bool { return slices.Contains(w.inputs, p) })
 }
 
 // writes reports whether the work is a rewrite.
@@ -175,11 +182,11 @@ func cleanupOf(p *part) rewriteJob {
 	return rewriteJob{inputs: []*part{p}, as: p.Meta().Part, spare: storeMargin}
 }
 
-func (db *DB) finisherOf(tier keys.Tier) finisher {
+func finisherOf(tier keys.Tier) finisher {
 	if tier == keys.Raw {
 		return condense
 	}
-	return db.downsampleTo(widths[tier], new(int64))
+	return downsampleTo(widths[tier], new(int64))
 }
 
 // rewrite replaces parts by one with the same samples, without deleted ones and duplicates. It returns that part, without any
@@ -188,20 +195,20 @@ func (db *DB) finisherOf(tier keys.Tier) finisher {
 // when rewrite returns; dropInputs deletes them.
 //
 // The maintenance lock is released meanwhile: see runUnlocked.
-func (db *DB) rewrite(ctx context.Context, job rewriteJob) (*part, error) {
-	if err := db.settleLog(ctx, job.inputs); err != nil {
+func (r *rewriter) rewrite(ctx context.Context, job rewriteJob) (*part, error) {
+	if err := r.db.checkpointer.settleLog(ctx, job.inputs); err != nil {
 		return nil, err
 	}
 
 	// The result is numbered at the same moment at which the merge notes what is hidden. So each deletion is either carried out
 	// by the merge, or comes later and applies to the result.
-	job.as.Seq = db.maintenance.nextSeq
-	db.maintenance.nextSeq++
-	merge := db.newMerge(job)
+	job.as.Seq = r.db.parts.nextSeq
+	r.db.parts.nextSeq++
+	merge := r.db.newMerge(job)
 
 	var built builtParts
 	work := &longWork{inputs: job.inputs, result: job.as, output: merge.result, spare: job.spare}
-	err := db.runUnlocked(ctx, work, func(interrupted func() error) (err error) {
+	err := r.runUnlocked(ctx, work, func(interrupted func() error) (err error) {
 		built, err = merge.run(interrupted)
 		return err
 	})
@@ -210,24 +217,24 @@ func (db *DB) rewrite(ctx context.Context, job rewriteJob) (*part, error) {
 	}
 
 	if len(job.changed) > 0 { // Not before the merge, since an open entry holds back the stamps of readers.
-		end := db.beginRewrite(job.changed...)
+		end := r.db.beginRewrite(job.changed...)
 		defer end()
 	}
 	for _, s := range merge.keptStones {
 		s.MaxSeq = job.as.Seq
-		if err := db.deletes.add(db.store, s, 0); err != nil {
+		if err := r.db.deletes.add(r.db.store, s, 0); err != nil {
 			merge.result.discard()
 			return nil, err
 		}
 	}
-	if err := db.ingestBuilt(ctx, built); err != nil {
+	if err := r.db.ingestBuilt(ctx, built); err != nil {
 		return nil, err
 	}
 
 	for _, p := range built.parts {
-		db.hide(p, db.maintenance.dropped.hides(job.as.Seq, db.ShardBits()))
+		r.db.hide(p, r.db.reclaimer.dropped.hides(job.as.Seq, r.db.ShardBits()))
 	}
-	db.supersede(job.inputs, built.parts...)
+	r.db.supersede(job.inputs, built.parts...)
 	if len(built.parts) == 0 {
 		return nil, nil
 	}
@@ -236,22 +243,22 @@ func (db *DB) rewrite(ctx context.Context, job rewriteJob) (*part, error) {
 
 // dropInputs is dropGone after a rewrite. There may be thousands of inputs, each of which takes two syncs, so it lets short work in
 // between them.
-func (db *DB) dropInputs(ctx context.Context) error {
-	for len(db.maintenance.gone) > 1 {
-		if err := db.dropFirstGone(ctx); err != nil {
+func (r *rewriter) dropInputs(ctx context.Context) error {
+	for len(r.db.obsolete.names) > 1 {
+		if err := r.db.obsolete.dropFirst(ctx); err != nil {
 			return err
 		}
-		db.maintenance.Unlock()
-		db.maintenance.Lock()
+		r.db.maintenance.Unlock()
+		r.db.maintenance.Lock()
 	}
-	return db.dropGone(ctx)
+	return r.db.obsolete.dropAll(ctx)
 }
 
-// rewriteRoom returns an error if rewriting parts could leave less than spare bytes free.
-func (db *DB) rewriteRoom(old []*part, spare int64) error {
+// room returns an error if rewriting parts could leave less than spare bytes free.
+func (r *rewriter) room(old []*part, spare int64) error {
 	need := spare
 	for _, p := range old {
 		need += p.bytes()
 	}
-	return db.room(need)
+	return r.db.room(need)
 }

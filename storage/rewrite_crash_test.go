@@ -302,7 +302,7 @@ func (s *busyStore) retainWith(r Retention) {
 	s.maintenance.Lock()
 	defer s.maintenance.Unlock()
 	defer s.retention.Store(s.retention.Swap(&r))
-	s.maintenance.clock = clock{seen: time.Now(), since: time.Now().Add(-trial)}
+	s.clockWatch = clockWatch{db: s.DB, seen: time.Now(), since: time.Now().Add(-trial)}
 	s.maintainShort(s.t.Context(), time.Now())
 }
 
@@ -364,7 +364,7 @@ func (s *busyStore) verify() {
 func cleanUp(t *testing.T, db *DB) {
 	require.NoError(t, db.CleanTombstones(t.Context()))
 	sweepAll(t, db)
-	require.NoError(t, db.withRewriting(t.Context(), db.forgetDropped))
+	require.NoError(t, db.withRewriting(t.Context(), db.reclaimer.forgetDropped))
 }
 
 // rewriteKind is a way to make the DB rewrite its first part.
@@ -396,10 +396,10 @@ var rewriteKinds = []rewriteKind{
 	}, func(ctx context.Context, db *DB) error { return db.Downsample(ctx) }},
 	{"clean", func(s *busyStore) { s.sealed().deleteSome() }, func(ctx context.Context, db *DB) error { return db.CleanTombstones(ctx) }},
 	{"reclaim", func(s *busyStore) { s.sealed().dropSome() }, func(ctx context.Context, db *DB) error {
-		return db.withRewriting(ctx, func() error { return db.reclaim(ctx, time.Now()) })
+		return db.withRewriting(ctx, func() error { return db.reclaimer.runDue(ctx, time.Now()) })
 	}},
 	{"sweep", func(s *busyStore) { s.sealed().expireSome() }, func(ctx context.Context, db *DB) error {
-		return db.withRewriting(ctx, func() error { return db.sweep(ctx, time.Now()) })
+		return db.withRewriting(ctx, func() error { return db.sweeper.runDue(ctx, time.Now()) })
 	}},
 }
 

@@ -57,7 +57,7 @@ func (p *pausing) Err() error {
 	if p.busy.Load() || !p.db.maintenance.TryLock() {
 		return p.Context.Err()
 	}
-	running := p.db.maintenance.running
+	running := p.db.rewriter.running
 	p.db.maintenance.Unlock()
 
 	if running != nil && running.writes() != p.inspections {
@@ -147,7 +147,7 @@ func TestRunDoesShortWorkDuringItsRewrite(t *testing.T) {
 			time.Sleep(d)
 			db.maintenance.Lock()
 			defer db.maintenance.Unlock()
-			return db.state(time.Now())
+			return db.flusher.state(time.Now())
 		}
 		refs = define(t, db, 1)
 		for at := today; !decide(stateAfter(0)).checkpoint; at++ {
@@ -248,10 +248,10 @@ func TestDownsampleDoesNotFollowAnImportForEver(t *testing.T) {
 		s.downsampleDays()
 		merges := map[*longWork]bool{}
 		ctx := pauseRewrites(t, s.DB, func(int) func() {
-			if merges[s.maintenance.running] || len(merges) > 3 {
+			if merges[s.rewriter.running] || len(merges) > 3 {
 				return nil
 			}
-			merges[s.maintenance.running] = true
+			merges[s.rewriter.running] = true
 			return s.backfill
 		})
 		require.NoError(t, s.Downsample(ctx))
@@ -273,7 +273,7 @@ func TestShortWorkDuringAnInspection(t *testing.T) {
 				ctx.inspections = true
 				listed := s.parts.snapshot()
 
-				require.NoError(t, s.withRewriting(ctx, func() error { return s.sweep(ctx, time.Now()) }))
+				require.NoError(t, s.withRewriting(ctx, func() error { return s.sweeper.runDue(ctx, time.Now()) }))
 				require.NotNil(t, ctx.done)
 				ctx.wait()
 				for _, p := range listed {

@@ -88,14 +88,14 @@ func scrapeUntilFlush(b *testing.B, n int, interval, span time.Duration) {
 	)
 	s, i := newScrapes(b, db.DB, n), 0
 	for at := longAgo + testSlot - span.Milliseconds(); flushed.Parts == 0; at, i = at+interval.Milliseconds(), i+1 {
-		began, segment := cpuTime(), db.maintenance.checkpointed
+		began, segment := cpuTime(), db.checkpointer.segment
 		s.round(at, perWrite, func(f *frame.Frame) { put(b, db.DB, f) })
 		db.Maintain(b.Context(), time.UnixMilli(at))
 		cpu := float64(cpuTime()-began) / float64(n)
 		switch total += cpu; {
 		case flushed.Parts > 0:
 			flush = cpu
-		case db.maintenance.checkpointed != segment:
+		case db.checkpointer.segment != segment:
 			checkpoint = max(checkpoint, cpu)
 		default:
 			rounds = append(rounds, round{i, int(cpu)})

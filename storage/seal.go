@@ -26,6 +26,13 @@ const (
 	sealRetry = 10 * time.Minute
 )
 
+// sealer merges the parts of a day into one, so that queries of the day read one index and each sample once.
+type sealer struct {
+	db *DB
+
+	waits map[int64]dayWait // of the days with several parts, by their start
+}
+
 // day is a day as seen by sealable.
 type day struct {
 	start          int64 // ms
@@ -64,10 +71,10 @@ func sealable(days []day, now, after int64) (d day, ok bool) {
 }
 
 // days returns the days that have parts, the oldest first, and starts the wait of those with several parts.
-func (db *DB) days(now int64) []day {
+func (s *sealer) days(now int64) []day {
 	var days []day
 	waits := map[int64]dayWait{}
-	parts := db.parts.snapshot()
+	parts := s.db.parts.snapshot()
 	for i, p := range parts {
 		if isOverflow(parts, i) {
 			continue
@@ -75,7 +82,7 @@ func (db *DB) days(now int64) []day {
 		m := p.Meta()
 		start := floor(m.Part.Start, dayMillis)
 		if n := len(days); n == 0 || days[n-1].start != start {
-			days = append(days, day{start: start, importing: db.maintenance.imports.arriving(start, now)})
+			days = append(days, day{start: start, importing: s.db.arrivals.imports.arriving(start, now)})
 		}
 		d := &days[len(days)-1]
 		d.width = max(d.width, widths[m.Part.Tier])
@@ -83,47 +90,47 @@ func (db *DB) days(now int64) []day {
 		d.bytes, d.largest = d.bytes+m.Bytes, max(d.largest, m.Bytes)
 		if d.parts == 2 {
 			var known bool
-			if d.wait, known = db.maintenance.waits[start]; !known {
+			if d.wait, known = s.waits[start]; !known {
 				d.wait.since = now
 			}
 			waits[start] = d.wait
 		}
 	}
-	db.maintenance.waits = waits
+	s.waits = waits
 	return days
 }
 
-// sealDue seals one day, if one is due.
-func (db *DB) sealDue(ctx context.Context, now int64) error {
-	f := db.downsamplePolicy(nil, now)
-	days := slices.DeleteFunc(db.days(now), func(d day) bool { return d.width > 0 && f.waits(d.start) }) // Merging would fold them.
-	d, ok := sealable(days, now, db.opts.SealAfter.Milliseconds())
+// runDue seals one day, if one is due.
+func (s *sealer) runDue(ctx context.Context, now int64) error {
+	policy := s.db.downsampler.policy(nil, now)
+	days := slices.DeleteFunc(s.days(now), func(d day) bool { return d.width > 0 && policy.waits(d.start) }) // Merging would fold them.
+	d, ok := sealable(days, now, s.db.opts.SealAfter.Milliseconds())
 	if ok {
-		return db.retryLater(ctx, d.start, now, db.mergeDay(ctx, d))
+		return s.retryLater(ctx, d.start, now, s.mergeDay(ctx, d))
 	}
 	// A day that can't be sealed yet is the one that queries read most, so many imported parts are merged among themselves.
 	for _, d := range days {
-		if d.parts <= overlayParts || d.width > 0 || now < d.wait.retry || now >= d.start+dayMillis+db.opts.SealAfter.Milliseconds() {
+		if d.parts <= overlayParts || d.width > 0 || now < d.wait.retry || now >= d.start+dayMillis+s.db.opts.SealAfter.Milliseconds() {
 			continue
 		}
-		imported := slices.DeleteFunc(db.partsFrom(d.start, d.start+dayMillis), (*part).flushed)
+		imported := slices.DeleteFunc(s.db.partsFrom(d.start, d.start+dayMillis), (*part).flushed)
 		bytes, largest := int64(0), int64(0)
 		for _, p := range imported {
 			bytes, largest = bytes+p.bytes(), max(largest, p.bytes())
 		}
 		if len(imported) > overlayParts && (!d.importing || mergeDuringImport(len(imported), bytes, largest)) {
-			return db.retryLater(ctx, d.start, now, db.sealParts(ctx, d.start, imported))
+			return s.retryLater(ctx, d.start, now, s.sealParts(ctx, d.start, imported))
 		}
 	}
 	return nil
 }
 
 // retryLater returns the result of sealing a day, and delays the next attempt if that has failed.
-func (db *DB) retryLater(ctx context.Context, start, now int64, err error) error {
+func (s *sealer) retryLater(ctx context.Context, start, now int64, err error) error {
 	if err != nil && ctx.Err() == nil && !restartable(err) {
-		w := db.maintenance.waits[start]
+		w := s.waits[start]
 		w.retry = now + sealRetry.Milliseconds()
-		db.maintenance.waits[start] = w
+		s.waits[start] = w
 	}
 	return err
 }
@@ -135,11 +142,11 @@ func (db *DB) Seal(ctx context.Context) error {
 	var days []day
 	err := db.withRewriting(ctx, func() error {
 		if db.head.OldestSample() < today {
-			if err := db.flushLocked(ctx, today); err != nil {
+			if err := db.flusher.flush(ctx, today); err != nil {
 				return fmt.Errorf("flush before seal: %w", err)
 			}
 		}
-		days = db.days(now)
+		days = db.sealer.days(now)
 		return nil
 	})
 	if err != nil {
@@ -152,58 +159,58 @@ func (db *DB) Seal(ctx context.Context) error {
 			return err
 		}
 		if d.parts > 1 && d.start < today {
-			errs = append(errs, db.withRewriting(ctx, func() error { return db.sealDay(ctx, d.start) }))
+			errs = append(errs, db.withRewriting(ctx, func() error { return db.sealer.sealDay(ctx, d.start) }))
 		}
 	}
 	return errors.Join(errs...)
 }
 
 // sealDay merges the parts that a day has now, if they are still several.
-func (db *DB) sealDay(ctx context.Context, start int64) error {
-	for _, d := range db.days(db.opts.Clock.Now().UnixMilli()) {
+func (s *sealer) sealDay(ctx context.Context, start int64) error {
+	for _, d := range s.days(s.db.opts.Clock.Now().UnixMilli()) {
 		if d.start == start && d.parts > 1 {
-			return db.mergeDay(ctx, d)
+			return s.mergeDay(ctx, d)
 		}
 	}
 	return nil
 }
 
 // mergeDay merges the parts of a day: a day that was folded stays so.
-func (db *DB) mergeDay(ctx context.Context, d day) error {
+func (s *sealer) mergeDay(ctx context.Context, d day) error {
 	if d.width > 0 {
-		return db.downsample(ctx, downsampleJob{d.start, d.start + dayMillis, d.width, true})
+		return s.db.downsampler.downsample(ctx, downsampleJob{d.start, d.start + dayMillis, d.width, true})
 	}
-	return db.sealParts(ctx, d.start, db.partsFrom(d.start, d.start+dayMillis))
+	return s.sealParts(ctx, d.start, s.db.partsFrom(d.start, d.start+dayMillis))
 }
 
 // sealParts merges raw parts of a day into one.
-func (db *DB) sealParts(ctx context.Context, start int64, old []*part) error {
+func (s *sealer) sealParts(ctx context.Context, start int64, old []*part) error {
 	begin := time.Now()
 	info := SealInfo{Day: time.UnixMilli(start).UTC().Format(time.DateOnly)}
 	for _, p := range old {
 		info.BytesIn += p.Meta().Bytes
 	}
 	// The reserve is for flushes and checkpoints, and sealing can wait.
-	err := db.rewriteRoom(old, db.reserve())
+	err := s.db.rewriter.room(old, s.db.reserve())
 	var sealed *part
 	if err == nil {
-		sealed, err = db.rewrite(ctx, rewriteJob{inputs: old, as: keys.Part{Tier: keys.Raw, Start: start}, spare: db.reserve()})
+		sealed, err = s.db.rewriter.rewrite(ctx, rewriteJob{inputs: old, as: keys.Part{Tier: keys.Raw, Start: start}, spare: s.db.reserve()})
 	}
 	if err != nil {
 		return fmt.Errorf("seal %s: %w", info.Day, err)
 	}
-	delete(db.maintenance.waits, start)
-	db.maintenance.imports.merged(start, start+dayMillis)
+	delete(s.waits, start)
+	s.db.arrivals.imports.merged(start, start+dayMillis)
 	info.Parts, info.Duration = len(old), time.Since(begin)
 	if sealed != nil {
 		m := sealed.Meta()
 		info.Series, info.Samples, info.BytesOut = m.Series, m.Samples, m.Bytes
 	}
-	db.metrics.sealed(info)
-	if f := db.opts.Events.Sealed; f != nil {
+	s.db.metrics.sealed(info)
+	if f := s.db.opts.Events.Sealed; f != nil {
 		f(info)
 	}
-	return db.dropInputs(ctx)
+	return s.db.rewriter.dropInputs(ctx)
 }
 
 // partsFrom returns the parts that start in a range, as many as one can replace.

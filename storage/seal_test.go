@@ -324,7 +324,7 @@ func TestPowerLossWhileSealing(t *testing.T) {
 	put(t, db.DB, row(refs, midnight+dayMillis, 1)) // This sample stays in the log.
 	// As if the last flush had not written its checkpoint: the log still has the samples of a marked part.
 	db.maintenance.Lock()
-	db.maintenance.checkpointed = 0
+	db.checkpointer.segment = 0
 	db.maintenance.Unlock()
 	var want [4]map[string]written
 	begin := func(n int) {

@@ -41,10 +41,10 @@ func (db *DB) SetShardBits(bits uint8) error {
 		return err
 	}
 	defer db.maintenance.Unlock()
-	if len(db.parts.snapshot())+len(db.maintenance.gone)+len(db.maintenance.dropped) > 0 {
+	if len(db.parts.snapshot())+len(db.obsolete.names)+len(db.reclaimer.dropped) > 0 {
 		return fixed
 	}
-	if err := db.store.Set(keys.Format(), []byte{formatVersion + db.maintenance.format, bits}, pebble.Sync); err != nil {
+	if err := db.store.Set(keys.Format(), []byte{formatVersion + db.format.features, bits}, pebble.Sync); err != nil {
 		return fmt.Errorf("mark data directory: %w", err)
 	}
 	db.shardBits.Store(uint32(bits))

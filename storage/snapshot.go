@@ -37,7 +37,7 @@ func (db *DB) Snapshot(ctx context.Context, skipHead bool, complete func(dir str
 	defer db.maintenance.Unlock()
 	begun := time.Now()
 	if !skipHead {
-		if err := db.flushLocked(ctx, maxTime); err != nil {
+		if err := db.flusher.flush(ctx, maxTime); err != nil {
 			return "", fmt.Errorf("flush before snapshot: %w", err)
 		}
 	}

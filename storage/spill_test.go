@@ -41,7 +41,7 @@ func TestSpillAtStart(t *testing.T) {
 	for _, checkpoint := range []bool{false, true} {
 		if checkpoint {
 			db.maintenance.Lock()
-			require.NoError(t, db.checkpointLocked(context.Background()))
+			require.NoError(t, db.checkpointer.checkpoint(context.Background()))
 			db.maintenance.Unlock()
 		}
 		db.stop()

@@ -55,12 +55,12 @@ func (db *DB) packPart(ctx context.Context, p *part) (*part, error) {
 	}
 
 	old, meta := []*part{p}, p.Meta()
-	if err := errors.Join(db.rewriteRoom(old, db.reserve()), db.mark(withStarts)); err != nil {
+	if err := errors.Join(db.rewriter.room(old, db.reserve()), db.format.add(withStarts)); err != nil {
 		return nil, err
 	}
 	times := chunk.Interval{MinT: meta.MinT, MaxT: meta.MaxT}.Widen(widths[meta.Part.Tier])
 	changed := series.Span{Mint: times.MinT, Maxt: times.MaxT}
-	finish := db.finisherOf(meta.Part.Tier)
+	finish := finisherOf(meta.Part.Tier)
 	pack := func(s chunk.Series) (_, _ []chunk.Chunk, err error) {
 		if s.Chunks, err = chunk.PackStarts(s.Chunks); err != nil {
 			return nil, nil, err
@@ -68,19 +68,19 @@ func (db *DB) packPart(ctx context.Context, p *part) (*part, error) {
 		return finish(s)
 	}
 
-	packed, err := db.rewrite(ctx, rewriteJob{
+	packed, err := db.rewriter.rewrite(ctx, rewriteJob{
 		inputs: old, as: meta.Part, spare: db.reserve(), finish: pack, recodes: true, changed: []series.Span{changed},
 	})
 	if err != nil {
 		return nil, err
 	}
 	db.changes.Add(changed)
-	return packed, db.dropInputs(ctx)
+	return packed, db.rewriter.dropInputs(ctx)
 }
 
 func (db *DB) hasUnpacked(ctx context.Context, p *part) (bool, error) {
 	found := errors.New("found")
-	err := db.runUnlocked(ctx, &longWork{inputs: []*part{p}}, func(interrupted func() error) error {
+	err := db.rewriter.runUnlocked(ctx, &longWork{inputs: []*part{p}}, func(interrupted func() error) error {
 		return block.Scan(db.store, []*block.Part{p.Part}, func(pieces []block.Piece) error {
 			if slices.ContainsFunc(pieces[0].Series.Chunks, chunk.Chunk.Unpacked) {
 				return found

@@ -12,8 +12,14 @@ import (
 	"github.com/barograph-db/barograph/storage/expiry"
 )
 
-// A part is rewritten without its expired samples when one of its series has expired as a whole. So a day is rewritten once for
-// each retention that its series have, and a month is not rewritten for each of its days.
+// sweeper frees the space of the samples that retention by selector has hidden. It rewrites a part when one of its series has
+// expired as a whole. So a day is rewritten once for each retention that its series have, and a month is not rewritten for each of
+// its days.
+type sweeper struct {
+	db *DB
+
+	dueAt time.Time // time of the next check for expired samples
+}
 
 // sweepBudget is how long one round of maintenance goes on inspecting parts.
 const sweepBudget = time.Second
@@ -45,17 +51,17 @@ type inspection struct {
 	clean bool // nothing in it has expired
 }
 
-// sweep frees the space of expired samples in one part.
-func (db *DB) sweep(ctx context.Context, now time.Time) error {
-	ps := db.policies.Load()
-	if len(ps.Current.Rules)+len(ps.Retired) == 0 || now.Before(db.maintenance.sweepAt) && db.maintenance.sweepAt.Sub(now) < expiry.Day {
+// runDue frees the space of expired samples in one part.
+func (s *sweeper) runDue(ctx context.Context, now time.Time) error {
+	ps := s.db.policies.Load()
+	if len(ps.Current.Rules)+len(ps.Retired) == 0 || now.Before(s.dueAt) && s.dueAt.Sub(now) < expiry.Day {
 		return nil
 	}
 	var errs []error // An error in one part must not stop the others.
 	round := time.Now()
-	for _, p := range db.parts.snapshot() {
+	for _, p := range s.db.parts.snapshot() {
 		begin := time.Now()
-		rewritten, err := db.sweepPart(ctx, p, ps)
+		rewritten, err := s.sweepPart(ctx, p, ps)
 		if restartable(err) {
 			return errors.Join(errs...)
 		}
@@ -63,31 +69,31 @@ func (db *DB) sweep(ctx context.Context, now time.Time) error {
 			errs = append(errs, fmt.Errorf("part %s: %w", p.Meta().Part, err))
 			round = time.Now()
 		}
-		if db.policies.Load() != ps { // The next round begins again with the new rules.
+		if s.db.policies.Load() != ps { // The next round begins again with the new rules.
 			return errors.Join(errs...)
 		}
 		if rewritten || time.Since(round) >= sweepBudget {
-			db.maintenance.sweepAt = now.Add(reclaimPause * time.Since(begin))
+			s.dueAt = now.Add(reclaimPause * time.Since(begin))
 			return errors.Join(errs...)
 		}
 	}
 	if len(errs) > 0 {
-		db.maintenance.sweepAt = now.Add(sealRetry)
+		s.dueAt = now.Add(sealRetry)
 		return errors.Join(errs...)
 	}
-	db.maintenance.sweepAt = now.Add(reclaimEvery)
-	if len(ps.Retired) == 0 || len(db.maintenance.gone) > 0 { // Replaced parts would be back after a restart.
+	s.dueAt = now.Add(reclaimEvery)
+	if len(ps.Retired) == 0 || len(s.db.obsolete.names) > 0 { // Replaced parts would be back after a restart.
 		return nil
 	}
-	return db.setPolicies(&policies{Current: ps.Current, generation: ps.generation})
+	return s.db.setPolicies(&policies{Current: ps.Current, generation: ps.generation})
 }
 
-func (db *DB) sweepPart(ctx context.Context, p *part, ps *policies) (rewritten bool, err error) {
+func (s *sweeper) sweepPart(ctx context.Context, p *part, ps *policies) (rewritten bool, err error) {
 	m, stage := p.Meta(), ps.stageOf(p.Meta())
-	if s := p.swept.Load(); s != nil && s.stage == stage {
+	if last := p.swept.Load(); last != nil && last.stage == stage {
 		return false, nil
 	}
-	if !db.parts.contains(p) { // It has gone while an earlier part was inspected.
+	if !s.db.parts.contains(p) { // It has gone while an earlier part was inspected.
 		return false, nil
 	}
 
@@ -95,10 +101,10 @@ func (db *DB) sweepPart(ctx context.Context, p *part, ps *policies) (rewritten b
 	h := ps.reaching(m)
 	past, current := int64(expiry.Never), int64(expiry.Never)
 	if len(h) > 0 {
-		err = db.runUnlocked(ctx, &longWork{inputs: []*part{p}}, func(interrupted func() error) (err error) {
-			past, err = db.latestCutoff(interrupted, p, h.Past(), m.MinT)
+		err = s.db.rewriter.runUnlocked(ctx, &longWork{inputs: []*part{p}}, func(interrupted func() error) (err error) {
+			past, err = s.latestCutoff(interrupted, p, h.Past(), m.MinT)
 			if err == nil && past <= m.MinT {
-				current, err = db.latestCutoff(interrupted, p, h[len(h.Past()):], m.MaxT)
+				current, err = s.latestCutoff(interrupted, p, h[len(h.Past()):], m.MaxT)
 			}
 			return err
 		})
@@ -112,24 +118,24 @@ func (db *DB) sweepPart(ctx context.Context, p *part, ps *policies) (rewritten b
 	}
 
 	// This frees space, so it may use the reserve.
-	if err := db.rewriteRoom([]*part{p}, storeMargin); err != nil {
+	if err := s.db.rewriter.room([]*part{p}, storeMargin); err != nil {
 		return false, err
 	}
 	freed := p.bytes()
-	successor, err := db.rewrite(ctx, cleanupOf(p))
+	successor, err := s.db.rewriter.rewrite(ctx, cleanupOf(p))
 	if err != nil {
 		return false, err
 	}
 	if successor != nil {
 		freed -= successor.bytes()
 	}
-	db.metrics.expiredBytes.Add(float64(max(freed, 0)))
-	return true, db.dropInputs(ctx)
+	s.db.metrics.expiredBytes.Add(float64(max(freed, 0)))
+	return true, s.db.rewriter.dropInputs(ctx)
 }
 
 // latestCutoff returns the latest cutoff of the series in a part, if that is after its first sample. It stops at one that is
 // after enough.
-func (db *DB) latestCutoff(interrupted func() error, p *part, h expiry.History, enough int64) (int64, error) {
+func (s *sweeper) latestCutoff(interrupted func() error, p *part, h expiry.History, enough int64) (int64, error) {
 	m, latest := p.Meta(), int64(expiry.Never)
 	sel := everything(m)
 	sel.SkipChunks, sel.Take = true, func(int64) error { return interrupted() }
@@ -139,12 +145,12 @@ func (db *DB) latestCutoff(interrupted func() error, p *part, h expiry.History, 
 			cutoff := policy.CutoffOf(i)
 			for k := 0; k < len(pieces) && cutoff > max(latest, m.MinT) && latest <= enough; k++ {
 				sel.Matchers, sel.Shards = rule.Matchers, pieces[k]
-				run, err := p.Select(db.store, sel)
+				run, err := p.Select(s.db.store, sel)
 				if err != nil {
-					return 0, db.readError("look for expired series in", p, err)
+					return 0, s.db.readError("look for expired series in", p, err)
 				}
-				for _, s := range run {
-					latest = max(latest, policy.Cutoff(s.Labels))
+				for _, one := range run {
+					latest = max(latest, policy.Cutoff(one.Labels))
 				}
 			}
 		}

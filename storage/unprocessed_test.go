@@ -57,8 +57,8 @@ func newOddStore(t *testing.T) *oddStore {
 	s.ordinary = readAll(t, s.DB)
 
 	// Every way into the store checks or encodes chunks, so this writes a part.
-	b := s.newBuilder(block.Meta{Part: keys.Part{Start: midnight, Seq: s.maintenance.nextSeq}, ShardBits: s.ShardBits()})
-	s.maintenance.nextSeq++
+	b := s.newBuilder(block.Meta{Part: keys.Part{Start: midnight, Seq: s.parts.nextSeq}, ShardBits: s.ShardBits()})
+	s.parts.nextSeq++
 	require.NoError(t, b.Add(chunk.Series{Fingerprint: oddLabels.Fingerprint(), Labels: oddLabels, Chunks: []chunk.Chunk{s.unreadable}}))
 	_, parts, err := s.ingest(t.Context(), []*block.Builder{b})
 	require.NoError(t, err)
@@ -117,7 +117,7 @@ func TestPanicOverOneSeriesFailsNoMerge(t *testing.T) {
 		return one.Chunks, nil, nil
 	}
 	require.NoError(t, s.withRewriting(t.Context(), func() error {
-		_, err := s.rewrite(t.Context(), rewriteJob{inputs: s.parts.snapshot(), as: keys.Part{Start: midnight}, finish: finish})
+		_, err := s.rewriter.rewrite(t.Context(), rewriteJob{inputs: s.parts.snapshot(), as: keys.Part{Start: midnight}, finish: finish})
 		return err
 	}))
 	s.requireOrdinary()

@@ -36,8 +36,8 @@ func hourlyHistograms(t *testing.T) *DB {
 func TestWideHistogramsBesideOldOnes(t *testing.T) {
 	const sidesOfReset = 2
 	narrow, wide := run(t, oldDisk(t, "narrow-histograms"), Options{Tiers: hourlyTier}).DB, hourlyHistograms(t)
-	require.Zero(t, narrow.maintenance.format&withBands)
-	require.NotZero(t, wide.maintenance.format&withBands)
+	require.Zero(t, narrow.format.features&withBands)
+	require.NotZero(t, wide.format.features&withBands)
 
 	p := wide.parts.snapshot()[0]
 	require.EqualValues(t, 2*48+sidesOfReset, p.Meta().Samples)

@@ -108,10 +108,10 @@ func TestMergeOfAMonthCopiesOnlyUnchangedSeries(t *testing.T) {
 	job := rewriteJob{inputs: inputs, as: inputs[0].Meta().Part}
 	job.finish = func(s chunk.Series) (_, _ []chunk.Chunk, _ error) {
 		finished = append(finished, string(s.Labels.Get("i")))
-		return db.finisherOf(job.as.Tier)(s)
+		return finisherOf(job.as.Tier)(s)
 	}
 	require.NoError(t, db.withRewriting(t.Context(), func() error {
-		_, err := db.rewrite(t.Context(), job)
+		_, err := db.rewriter.rewrite(t.Context(), job)
 		return err
 	}))
 
