@@ -131,9 +131,9 @@ func (db *DB) writeError(err error) error {
 		db.setFull(true, 0)
 		return fmt.Errorf("%w: %w", ErrFull, err)
 	case errors.Is(err, wal.ErrFailed):
-		return fmt.Errorf("%w: %w", ErrFailed, err)
+		return fmt.Errorf("%w: %w", errFailed, err)
 	case errors.Is(err, wal.ErrStalled):
-		return fmt.Errorf("%w: %w", ErrStalled, err)
+		return fmt.Errorf("%w: %w", errStalled, err)
 	case errors.Is(err, wal.ErrClosed):
 		return fmt.Errorf("%w: %w", ErrClosed, err)
 	}

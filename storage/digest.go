@@ -22,8 +22,8 @@ type DigestQuery struct {
 	Slot int64
 }
 
-// Slots returns the number of slots; the last one may be shorter.
-func (q *DigestQuery) Slots() int {
+// slots returns the number of slots; the last one may be shorter.
+func (q *DigestQuery) slots() int {
 	if q.Mint > q.Maxt {
 		return 0
 	}
@@ -37,7 +37,7 @@ func (db *DB) Digests(ctx context.Context, q DigestQuery) ([]series.Digest, erro
 	if q.Shards == nil || q.Slot <= 0 || q.Maxt-q.Mint < 0 && q.Mint <= q.Maxt {
 		return nil, errors.New("a digest query needs shards, a slot and a time range")
 	}
-	d := digesting{query: q, slots: q.Slots()}
+	d := digesting{query: q, slots: q.slots()}
 	place := 0
 	d.place = make([]int32, 1<<q.Shards.Bits)
 	for n := range d.place {

@@ -151,7 +151,7 @@ func fullFrom(t *testing.T, o *outage) {
 			want[at] = math.Float64bits(float64(i))
 		} else {
 			require.ErrorIs(t, err, ErrFull)
-			require.NotErrorIs(t, err, ErrFailed)
+			require.NotErrorIs(t, err, errFailed)
 			require.True(t, o.hit.Load())
 		}
 		if i%4 == 3 {
@@ -285,11 +285,11 @@ func TestFailedSync(t *testing.T) {
 	}
 	o.over.Store(false)
 	_, err := db.Append(ctx, row(refs, longAgo+100, 1))
-	require.ErrorIs(t, err, ErrFailed)
+	require.ErrorIs(t, err, errFailed)
 	o.over.Store(true)
 	_, err = db.Append(ctx, row(refs, longAgo+101, 1))
-	require.ErrorIs(t, err, ErrFailed)
-	require.ErrorIs(t, db.Flush(ctx), ErrFailed)
+	require.ErrorIs(t, err, errFailed)
+	require.ErrorIs(t, db.Flush(ctx), errFailed)
 	requireHas(t, db.DB, 3, want)
 	db.stop()
 	again := run(t, mem.CrashClone(vfs.CrashCloneCfg{}), Options{Retention: century})

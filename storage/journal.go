@@ -253,7 +253,7 @@ func (db *DB) recoverJournal(r *changes.Recovery, next recordFunc) recordFunc {
 // openJournal continues the journal that the replay has recovered, or else the one that resumeWrites has found. If the data
 // directory has lost anything, it begins a new one, so that readers compare their samples.
 func (db *DB) openJournal(recovered *changes.Journal, loss Loss) {
-	intact := !loss.Synced() && !db.created
+	intact := !loss.includesSynced() && !db.created
 
 	switch {
 	case intact && recovered != nil:

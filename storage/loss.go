@@ -43,8 +43,8 @@ const (
 	SnapshotIncomplete
 )
 
-// Synced reports whether samples may be gone that had been on disk.
-func (l Loss) Synced() bool { return l > UnsyncedTail }
+// includesSynced reports whether samples may be gone that had been on disk.
+func (l Loss) includesSynced() bool { return l > UnsyncedTail }
 
 // String returns the cause as a clause.
 func (l Loss) String() string {
@@ -146,7 +146,7 @@ func (db *DB) recordLoss(loss Loss) {
 		db.background("record the loss of samples", writeSideFile(fs, db.path(LossFile), uint64(db.loss)))
 	}
 
-	if loss.Synced() {
+	if loss.includesSynced() {
 		_, err := db.cut()
 		db.background("begin a segment of the log", err)
 	}

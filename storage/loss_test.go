@@ -76,7 +76,7 @@ func TestLossVerdict(t *testing.T) {
 			db = run(t, disk, Options{Retention: century})
 			require.Equal(t, c.want, db.Loss())
 			written, _ := reader.since(t, db)
-			require.Equal(t, c.want.Synced(), changes.Unknown(written))
+			require.Equal(t, c.want.includesSynced(), changes.Unknown(written))
 
 			if c.want == WALCorrupt { // The record stays until the next checkpoint.
 				flush(t, db)
@@ -154,7 +154,7 @@ func TestPowerLossInventsNoLoss(t *testing.T) {
 
 			for crashed, stamp := range crashes {
 				db := run(t, crashed, opts)
-				require.False(t, db.Loss().Synced(), db.Loss())
+				require.False(t, db.Loss().includesSynced(), db.Loss())
 				require.True(t, stamp == changes.Stamp{} || db.Knows(stamp))
 				db.stop()
 			}
