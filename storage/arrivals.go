@@ -10,6 +10,30 @@ type arrivals struct {
 	imports importBursts
 }
 
+// observe notes which days have received samples or imports since the last call.
+func (a *arrivals) observe(now int64, newTrial bool) {
+	a.raw = a.raw.update(a.countRaw(), now, newTrial)
+	a.imports.update(now)
+}
+
+// countRaw counts the raw samples of each day that has any.
+func (a *arrivals) countRaw() rawDays {
+	days := rawDays{}
+	add := func(t, samples int64, inHead bool) {
+		start := floor(t, dayMillis)
+		days[start] = rawDay{samples: days[start].samples + samples, inHead: inHead}
+	}
+	for _, p := range a.db.parts.snapshot() {
+		if m := p.Meta(); widths[m.Part.Tier] == 0 {
+			add(m.Part.Start, m.Samples, false)
+		}
+	}
+	for start, samples := range a.db.head.SlotSamples() {
+		add(start, samples, true)
+	}
+	return days
+}
+
 // Samples may be written for days that have already passed the raw retention, for example by an import. Such a day is not
 // downsampled while its samples are still arriving, since a sample can't be added between the ends of an existing window.
 
@@ -106,7 +130,8 @@ func (b importBursts) update(now int64) {
 		if burst.first == 0 || now < burst.first {
 			burst.first = now
 		}
-		if b[start] = burst; now-burst.last >= importWait.Milliseconds() {
+		b[start] = burst
+		if now-burst.last >= importWait.Milliseconds() {
 			delete(b, start)
 		}
 	}
@@ -126,22 +151,4 @@ func (b importBursts) merged(start, end int64) {
 			b[day] = burst
 		}
 	}
-}
-
-// countRaw counts the raw samples of each day that has any.
-func (a *arrivals) countRaw() rawDays {
-	days := rawDays{}
-	add := func(t, samples int64, inHead bool) {
-		start := floor(t, dayMillis)
-		days[start] = rawDay{samples: days[start].samples + samples, inHead: inHead}
-	}
-	for _, p := range a.db.parts.snapshot() {
-		if m := p.Meta(); widths[m.Part.Tier] == 0 {
-			add(m.Part.Start, m.Samples, false)
-		}
-	}
-	for start, samples := range a.db.head.SlotSamples() {
-		add(start, samples, true)
-	}
-	return days
 }

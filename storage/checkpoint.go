@@ -60,9 +60,20 @@ func (c *checkpointer) drawLine(before int64) error {
 	if err != nil {
 		return err
 	}
-	c.db.head.DrawLine(before)
-	c.line = line{before: before, segment: segment}
+	c.setLine(line{before: before, segment: segment})
 	return nil
+}
+
+// ensureLine makes the cut of a flush the line, unless one was drawn for the same slots and no checkpoint has passed it since.
+func (c *checkpointer) ensureLine(cut line) {
+	if c.line.before != cut.before || c.line.segment < c.segment {
+		c.setLine(cut)
+	}
+}
+
+func (c *checkpointer) setLine(l line) {
+	c.db.head.DrawLine(l.before)
+	c.line = l
 }
 
 // checkpoint writes a checkpoint of the head and removes the log before it.
@@ -74,7 +85,7 @@ func (c *checkpointer) checkpoint(ctx context.Context) error {
 	return c.write(ctx, segment, c.db.head.Checkpoint)
 }
 
-// checkpointFromLine is checkpointLocked after the flush of the slots before the line.
+// checkpointFromLine is checkpoint after the flush of the slots before the line.
 func (c *checkpointer) checkpointFromLine(ctx context.Context) error {
 	l := c.line
 	c.line = line{}
@@ -103,6 +114,7 @@ func (c *checkpointer) write(ctx context.Context, segment uint64, records func(e
 	if err != nil {
 		return fmt.Errorf("checkpoint at segment %d: %w", segment, err)
 	}
+
 	c.bytes, c.segment = size, segment
 	c.staleLog = false
 	return nil

@@ -51,11 +51,3 @@ func (c *clockWatch) onTrial() bool {
 	}
 	return c.since.IsZero() || c.seen.Sub(c.since) < trial
 }
-
-// reschedule forgets the times that maintenance has noted before a jump, since it might wait months for them.
-func (db *DB) reschedule(now time.Time) {
-	db.flusher.flushedAt, db.flusher.idleCheckedAt, db.reclaimer.dueAt, db.sweeper.dueAt = now, now, now, now
-	clear(db.sealer.waits)
-	clear(db.downsampler.retryAt)
-	db.flusher.rewind(now)
-}

@@ -56,6 +56,13 @@
 //   - No record is acknowledged while the disk is nearly full. The reserve is left for flushes and checkpoints, which free
 //     space.
 //
+// # Maintenance
+//
+// Each job of maintenance is a type with its own state: flusher (flush.go), checkpointer (checkpoint.go), retainer (retention.go),
+// sealer (seal.go), downsampler (downsample.go), reclaimer (reclaim.go) and sweeper (sweep.go). DB.Maintain says in which order they
+// run, and why. The last four replace parts through the rewriter (rewrite.go). Jobs have no locks of their own: their methods are
+// called with DB.maintenance held, or during Open.
+//
 // # Long work
 //
 // Flushes and merges encode series on a quarter of the cores, and one goroutine writes the part. They, checkpoints and replays

@@ -61,7 +61,7 @@ func tierOf(width int64) (keys.Tier, bool) {
 	return 0, false
 }
 
-// downsamplePolicy is what follows from options and the time for downsampling.
+// downsamplePolicy decides what is due for downsampling at one moment, and to which width.
 type downsamplePolicy struct {
 	tiers []Tier
 	now   int64 // ms
@@ -217,14 +217,13 @@ func (d *downsampler) policy(parts []retained, now int64) downsamplePolicy {
 	return policy
 }
 
-// trustingPolicy is downsamplePolicy for a time that is known to be right.
+// trustingPolicy is policy for a time that is known to be right.
 func (d *downsampler) trustingPolicy(parts []retained, now int64) downsamplePolicy {
 	r := d.db.retention.Load()
 	policy := downsamplePolicy{
-		tiers: r.keeps(), now: now, before: math.MinInt64, passed: math.MinInt64,
+		tiers: r.keeps(), now: now, before: math.MinInt64, passed: now - (r.Raw + downsampleAfter).Milliseconds(),
 		retry: d.retryAt, raw: d.db.arrivals.raw, imports: d.db.arrivals.imports,
 	}
-	policy.passed = now - (r.Raw + downsampleAfter).Milliseconds()
 	if oversize(parts, r.Bytes) > 0 {
 		policy.before = now - d.db.opts.SealAfter.Milliseconds()
 	}
@@ -240,6 +239,7 @@ func (d *downsampler) runDue(ctx context.Context, now func() time.Time) error {
 		if !ok {
 			break
 		}
+
 		if err := d.flushAndDownsample(ctx, job, now); err != nil {
 			if ctx.Err() == nil && !restartable(err) {
 				d.retryAt[job.start] = now().Add(downsampleRetry).UnixMilli()
@@ -247,6 +247,7 @@ func (d *downsampler) runDue(ctx context.Context, now func() time.Time) error {
 			return err
 		}
 		delete(d.retryAt, job.start)
+
 		// Above the size limit, retention decides in each round how more space is freed.
 		if time.Since(begin) >= downsampleBudget || oversize(parts, d.db.retention.Load().Bytes) > 0 {
 			break
@@ -263,9 +264,11 @@ func (d *downsampler) flushAndDownsample(ctx context.Context, job downsampleJob,
 		}
 		d.db.observe(now())
 	}
+
 	if err := d.downsample(ctx, job); err != nil {
 		return err
 	}
+
 	if raw, ok := d.db.arrivals.raw[job.start]; ok {
 		d.db.arrivals.raw[job.start] = rawDay{last: raw.last} // Further samples begin a new wait.
 	}
@@ -358,6 +361,8 @@ func (db *DB) flushDueDays(ctx context.Context, now time.Time) error {
 func (d *downsampler) downsample(ctx context.Context, job downsampleJob) error {
 	begin := time.Now()
 	info := SealInfo{Day: time.UnixMilli(job.start).UTC().Format(time.DateOnly)}
+
+	// Estimate the size of the result, and find the times in which samples may become wider windows.
 	old := d.db.partsFrom(job.start, job.end)
 	width, need := int64(0), int64(storeMargin)
 	changed := series.Span{Mint: job.start, Maxt: job.end - 1}
@@ -367,25 +372,31 @@ func (d *downsampler) downsample(ctx context.Context, job downsampleJob) error {
 		if widths[m.Part.Tier] != job.width { // The part of a whole month begins on its first day.
 			changed.Maxt = max(changed.Maxt, m.MaxT)
 		}
-		if width = max(width, widths[m.Part.Tier]); m.Part.Tier == keys.Raw {
+		width = max(width, widths[m.Part.Tier])
+		if m.Part.Tier == keys.Raw {
 			need += m.Bytes / downsampledShare
 		} else {
 			need += p.bytes()
 		}
 	}
+
 	tier, ok := tierOf(job.width)
 	if !ok {
 		return fmt.Errorf("fold %s: windows of %d ms are not known", info.Day, job.width)
 	}
+
 	// This frees space, so it may use the reserve.
 	err := d.db.room(need)
 	if err == nil {
 		err = d.db.format.add(withWindows)
 	}
+
+	// A merge of windows that keep their width changes no result of a query.
 	var rewritten []series.Span
-	if job.samples || job.width != width { // Else answers are what they were.
+	if job.samples || job.width != width {
 		rewritten = append(rewritten, changed)
 	}
+
 	var folded *part
 	if err == nil {
 		folded, err = d.db.rewriter.rewrite(ctx, rewriteJob{
@@ -396,8 +407,8 @@ func (d *downsampler) downsample(ctx context.Context, job downsampleJob) error {
 	if err != nil {
 		return fmt.Errorf("fold %s: %w", info.Day, err)
 	}
-	delete(d.db.sealer.waits, job.start)
-	d.db.arrivals.imports.merged(job.start, job.end)
+	d.db.sealer.restartWaits(job.start, job.end)
+
 	info.Parts, info.Duration = len(old), time.Since(begin)
 	if folded != nil {
 		m := folded.Meta()

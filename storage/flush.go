@@ -30,16 +30,43 @@ type flusher struct {
 	neededBytes int64
 }
 
-// need says which maintenance is due.
-type need struct {
+// runDue does the flush or the checkpoint that is due. It returns false if a flush has failed.
+func (f *flusher) runDue(ctx context.Context, now time.Time) (flushed bool) {
+	state := f.state(now)
+	plan := planFlush(state)
+
+	// A flush leaves even active series without samples, so idle ones can only be told apart before it, or some time after it.
+	if plan.flush || now.Sub(f.flushedAt) >= refillTime {
+		f.removeIdleSeries(now)
+	}
+
+	if plan.line {
+		f.db.background("cut", f.db.checkpointer.drawLine(state.lastEnd()))
+	}
+
+	// A flush ends with a checkpoint of its own.
+	if plan.flush {
+		err := f.flush(ctx, plan.before)
+		f.db.background("flush", err)
+		f.flushedAt = now
+		return err == nil
+	}
+	if plan.checkpoint {
+		f.db.background("checkpoint", f.db.checkpointer.checkpoint(ctx))
+	}
+	return true
+}
+
+// flushPlan says what the flusher and the checkpointer have to do.
+type flushPlan struct {
 	flush      bool
 	before     int64 // flush samples before this
 	line       bool  // draw the line at the end of the last slot
 	checkpoint bool
 }
 
-// state is the input of decide.
-type state struct {
+// flushState is the input of planFlush.
+type flushState struct {
 	now            int64 // ms
 	slot, grace    int64 // ms
 	flushedBefore  int64
@@ -53,13 +80,13 @@ type state struct {
 	staleLog       bool // the checkpoint after a flush may be missing
 }
 
-// decide returns the maintenance that is due. A slot is flushed after its end and the grace period. Later samples for it
+// planFlush decides what is due. A slot is flushed after its end and the grace period. Later samples for it
 // wait for the next flush, unless there are many. A checkpoint follows each flush, or a large amount of log. The line for a
 // flush is drawn at the end of the slot, before the grace period; if that is longer than a slot there is no line, since the
 // next slot would end before the flush.
-func decide(s state) need {
+func planFlush(s flushState) flushPlan {
 	ended := floor(s.now-s.grace, s.slot)
-	n := need{before: ended, checkpoint: s.staleLog || s.logBytes > max(s.checkpointMin, s.lastCheckpoint)}
+	n := flushPlan{before: ended, checkpoint: s.staleLog || s.logBytes > max(s.checkpointMin, s.lastCheckpoint)}
 	if s.oldest < ended {
 		n.flush = ended > s.flushedBefore || s.lateBytes > s.lateLimit
 	}
@@ -69,7 +96,7 @@ func decide(s state) need {
 }
 
 // lastEnd returns the end of the last complete slot.
-func (s state) lastEnd() int64 { return floor(s.now, s.slot) }
+func (s flushState) lastEnd() int64 { return floor(s.now, s.slot) }
 
 func floor(t, unit int64) int64 {
 	r := t % unit
@@ -79,8 +106,8 @@ func floor(t, unit int64) int64 {
 	return t - r
 }
 
-// putOffFirstFlush makes a new store take slots that have ended before now as flushed. Who moves to Barograph sends old samples
-// first, which then wait for the end of a slot, or until there are many, as later ones do. A store with series in
+// putOffFirstFlush makes a new store treat the slots that have ended before now as flushed. A migration sends old samples
+// first, and these then wait like other late samples: until a slot ends, or until there are many. A store with series in
 // its log is not new, even without parts: otherwise a node that restarts often would never flush.
 func (db *DB) putOffFirstFlush(now time.Time) {
 	db.maintenance.Lock()
@@ -90,25 +117,24 @@ func (db *DB) putOffFirstFlush(now time.Time) {
 	}
 }
 
-// forgetQuiet removes series that had no samples at two checks. A check comes before a flush, or some time after it, when
-// series in use have samples again.
-func (f *flusher) forgetQuiet(now time.Time) {
-	if now.Sub(f.idleCheckedAt) >= quiet {
+// removeIdleSeries removes the series that had no samples in the head at two checks in a row.
+func (f *flusher) removeIdleSeries(now time.Time) {
+	if now.Sub(f.idleCheckedAt) >= idleInterval {
 		f.db.head.GC()
 		f.idleCheckedAt = now
 	}
 }
 
-// settle is the time after a flush in which every active series gets samples again.
-const settle = 10 * time.Minute
+// refillTime is the time after a flush in which every active series gets samples again.
+const refillTime = 10 * time.Minute
 
-// quiet is the minimum time between two checks, and so the minimum time that a series stays in the head without samples:
+// idleInterval is the minimum time between two checks, and so the minimum time that a series stays in the head without samples:
 // long enough for a scrape target to return, short enough that churned series are gone within an hour of their flush.
-const quiet = 30 * time.Minute
+const idleInterval = 30 * time.Minute
 
-func (f *flusher) state(now time.Time) state {
+func (f *flusher) state(now time.Time) flushState {
 	ended := f.db.endedBefore(now)
-	return state{
+	return flushState{
 		now: now.UnixMilli(), slot: f.db.opts.Slot.Milliseconds(), grace: f.db.opts.Grace.Milliseconds(),
 		flushedBefore:  f.flushedBefore,
 		line:           f.db.checkpointer.line.before,
@@ -120,6 +146,12 @@ func (f *flusher) state(now time.Time) state {
 		checkpointMin:  f.db.opts.CheckpointBytes,
 		staleLog:       f.db.checkpointer.staleLog,
 	}
+}
+
+// reschedule restarts the flusher's waits after a jump of the clock.
+func (f *flusher) reschedule(now time.Time) {
+	f.flushedAt, f.idleCheckedAt = now, now
+	f.rewind(now)
 }
 
 // rewind makes the last slot due again if a clock that was ahead has marked future slots as flushed.
@@ -169,14 +201,15 @@ func (f *flusher) flush(ctx context.Context, before int64) error {
 // crash either all or none of the parts exist; if they do, their marks prevent a replay of their samples.
 func (f *flusher) flushOnce(ctx context.Context, before int64) (err error) {
 	begin := time.Now()
+
+	// After the cut, the head has every record of the earlier segments. The parts get the new segment as their mark.
 	segment, err := f.db.cut()
 	if err != nil {
 		return err
 	}
-	if l := f.db.checkpointer.line; l.before != before || l.segment < f.db.checkpointer.segment {
-		f.db.head.DrawLine(before)
-		f.db.checkpointer.line = line{before: before, segment: segment}
-	}
+	f.db.checkpointer.ensureLine(line{before: before, segment: segment})
+
+	// The head keeps the samples readable while they are written, and takes them back after an error.
 	width := f.rangeBits(before)
 	detached := f.db.head.StartFlush(before)
 	defer func() {
@@ -192,11 +225,14 @@ func (f *flusher) flushOnce(ctx context.Context, before int64) (err error) {
 	if err != nil {
 		return err
 	}
+
+	// A selection reads the head first and the parts second, so it misses no sample if the parts are listed before the head drops it.
 	f.db.parts.add(parts...)
 	detached.Done()
 	if before != maxTime {
 		f.flushedBefore = max(f.flushedBefore, before)
 	}
+
 	info.Duration = time.Since(begin)
 	f.db.metrics.flushes.Observe(info.Duration.Seconds())
 	if fn := f.db.opts.Events.Flushed; fn != nil && info.Parts > 0 {
@@ -243,13 +279,12 @@ type building struct {
 // build adds the flushed series to a builder for each slot, in 1<<width ranges of shards.
 func (f *flusher) build(ctx context.Context, detached *head.Flush, m flushCursor, width uint8) (_ []*block.Builder, err error) {
 	b := building{db: f.db, interrupted: f.db.interruption(ctx), builders: map[int64]*block.Builder{}, meta: block.Meta{
-		Part:           keys.Part{Tier: keys.Raw, Seq: f.db.parts.nextSeq},
+		Part:           keys.Part{Tier: keys.Raw, Seq: f.db.parts.takeSeq()},
 		ShardBits:      f.db.ShardBits(),
 		BandBits:       min(f.db.flushBandBits(), f.db.ShardBits()-width), // A builder takes only whole bands.
 		FlushedBefore:  m.before,
 		FlushedSegment: m.segment,
 	}}
-	f.db.parts.nextSeq++
 	for range encodingWorkers(f.db.head.Active(), runtime.GOMAXPROCS(0)) {
 		b.recoders = append(b.recoders, &recoder{
 			slot: f.db.opts.Slot.Milliseconds(), interrupted: b.interrupted, unprocessed: f.db.reportUnprocessed,

@@ -10,40 +10,40 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestDecide(t *testing.T) {
+func TestPlanFlush(t *testing.T) {
 	const slot, grace = int64(7_200_000), int64(600_000)
-	base := state{
+	base := flushState{
 		slot: slot, grace: grace, oldest: math.MaxInt64, lateLimit: 100, checkpointMin: 1000,
 	}
 	for _, tc := range []struct {
 		name string
-		set  func(*state)
-		want need
+		set  func(*flushState)
+		want flushPlan
 	}{
-		{"empty head", func(s *state) { s.now = 10 * slot }, need{before: 9 * slot}},
-		{"slot running", func(s *state) { s.now = 10*slot + grace - 1; s.flushedBefore = 9 * slot; s.oldest = 9 * slot }, need{before: 9 * slot, line: true}},
-		{"slot ended, grace over", func(s *state) { s.now = 10*slot + grace; s.flushedBefore = 9 * slot; s.oldest = 9 * slot }, need{flush: true, before: 10 * slot}},
-		{"slot running, line drawn", func(s *state) {
+		{"empty head", func(s *flushState) { s.now = 10 * slot }, flushPlan{before: 9 * slot}},
+		{"slot running", func(s *flushState) { s.now = 10*slot + grace - 1; s.flushedBefore = 9 * slot; s.oldest = 9 * slot }, flushPlan{before: 9 * slot, line: true}},
+		{"slot ended, grace over", func(s *flushState) { s.now = 10*slot + grace; s.flushedBefore = 9 * slot; s.oldest = 9 * slot }, flushPlan{flush: true, before: 10 * slot}},
+		{"slot running, line drawn", func(s *flushState) {
 			s.now, s.line, s.flushedBefore, s.oldest = 10*slot+1, 10*slot, 9*slot, 9*slot
-		}, need{before: 9 * slot}},
-		{"slot running, grace as long as a slot", func(s *state) {
+		}, flushPlan{before: 9 * slot}},
+		{"slot running, grace as long as a slot", func(s *flushState) {
 			s.now, s.grace, s.flushedBefore, s.oldest = 11*slot-1, slot, 9*slot, 9*slot
-		}, need{before: 9 * slot}},
-		{"slot ended, nothing of it", func(s *state) { s.now = 10 * slot; s.flushedBefore = 9 * slot; s.oldest = 10 * slot }, need{before: 9 * slot}},
-		{"few late samples wait", func(s *state) {
+		}, flushPlan{before: 9 * slot}},
+		{"slot ended, nothing of it", func(s *flushState) { s.now = 10 * slot; s.flushedBefore = 9 * slot; s.oldest = 10 * slot }, flushPlan{before: 9 * slot}},
+		{"few late samples wait", func(s *flushState) {
 			s.now, s.flushedBefore, s.oldest, s.lateBytes = 10*slot+grace, 10*slot, slot, 100
-		}, need{before: 10 * slot}},
-		{"many late samples do not", func(s *state) {
+		}, flushPlan{before: 10 * slot}},
+		{"many late samples do not", func(s *flushState) {
 			s.now, s.flushedBefore, s.oldest, s.lateBytes = 10*slot+grace, 10*slot, slot, 101
-		}, need{flush: true, before: 10 * slot}},
-		{"little log", func(s *state) { s.logBytes = 1000 }, need{before: -slot}},
-		{"much log", func(s *state) { s.logBytes = 1001 }, need{before: -slot, checkpoint: true}},
-		{"much log for a small head only", func(s *state) { s.logBytes, s.lastCheckpoint = 1001, 1001 }, need{before: -slot}},
+		}, flushPlan{flush: true, before: 10 * slot}},
+		{"little log", func(s *flushState) { s.logBytes = 1000 }, flushPlan{before: -slot}},
+		{"much log", func(s *flushState) { s.logBytes = 1001 }, flushPlan{before: -slot, checkpoint: true}},
+		{"much log for a small head only", func(s *flushState) { s.logBytes, s.lastCheckpoint = 1001, 1001 }, flushPlan{before: -slot}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			s := base
 			tc.set(&s)
-			require.Equal(t, tc.want, decide(s))
+			require.Equal(t, tc.want, planFlush(s))
 		})
 	}
 }

@@ -197,8 +197,7 @@ func (in *importing) write(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("import: %w", err)
 	}
-	builders, err := in.build(db.parts.nextSeq)
-	db.parts.nextSeq++
+	builders, err := in.build(db.parts.takeSeq())
 	clear(in.parts)
 	in.bytes = 0
 	if err != nil {

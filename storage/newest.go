@@ -17,5 +17,5 @@ func (db *DB) Newest(ls series.Labels) int64 {
 	for _, p := range db.parts.snapshot() {
 		t = max(t, p.Meta().MaxT)
 	}
-	return min(t, db.opts.Clock.Now().Add(-quiet).UnixMilli())
+	return min(t, db.opts.Clock.Now().Add(-idleInterval).UnixMilli())
 }

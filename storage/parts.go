@@ -89,6 +89,12 @@ func (l *partList) snapshot() []*part {
 	return l.mu.parts
 }
 
+// takeSeq returns a new sequence number. The caller holds DB.maintenance.
+func (l *partList) takeSeq() uint32 {
+	l.nextSeq++
+	return l.nextSeq - 1
+}
+
 func (l *partList) contains(p *part) bool { return slices.Contains(l.snapshot(), p) }
 
 func (l *partList) add(ps ...*part) {
@@ -144,9 +150,9 @@ func (db *DB) supersede(old []*part, successors ...*part) {
 		p.use.Lock() // Waits for readers; later ones see that the part is gone.
 		p.gone, p.successors = true, successors
 		p.use.Unlock()
-		db.obsolete.names = append(db.obsolete.names, p.Meta().Part)
+		db.obsolete.add(p.Meta().Part)
 		if p.days != nil {
-			db.obsolete.names = append(db.obsolete.names, p.days.Meta().Part)
+			db.obsolete.add(p.days.Meta().Part)
 		}
 		if len(successors) == 0 {
 			db.changes.Add(p.span())
@@ -163,6 +169,10 @@ type obsoleteParts struct {
 
 	names []keys.Part // in the order of their removal
 }
+
+func (o *obsoleteParts) add(name keys.Part) { o.names = append(o.names, name) }
+
+func (o *obsoleteParts) count() int { return len(o.names) }
 
 // dropAll deletes parts that were removed from the list, in that order: a part that replaces others must stay until they
 // are deleted. After an error the rest is left for the next call.
@@ -196,7 +206,7 @@ func (o *obsoleteParts) dropReplaced(ctx context.Context, metas []block.Meta) ([
 	gone := func(m block.Meta) bool { return replaced[m.Part] }
 	for _, m := range metas {
 		if gone(m) {
-			o.names = append(o.names, m.Part)
+			o.add(m.Part)
 		}
 	}
 	slices.SortFunc(o.names, func(a, b keys.Part) int { return cmp.Compare(a.Seq, b.Seq) })

@@ -167,6 +167,7 @@ func (db *DB) DropShards(ctx context.Context, shards *series.ShardSet, before ui
 	if err := ctx.Err(); err != nil {
 		return err
 	}
+
 	d, n := maps.Clone(db.reclaimer.dropped), 0
 	for s := range shards.Within(db.ShardBits()).All() {
 		if before := min(before, db.parts.nextSeq); d[s] < before {
@@ -177,13 +178,17 @@ func (db *DB) DropShards(ctx context.Context, shards *series.ShardSet, before ui
 	if n == 0 {
 		return nil
 	}
+
 	if err := db.storeRoom(); err != nil {
 		return fmt.Errorf("drop shards: %w", err)
 	}
+
+	// A rewrite whose result is numbered too high for this drop would bring the shards back.
 	db.rewriter.abandonIf(shardsDropped, func(w *longWork) bool { return w.escapesDrop(before) })
 	if err := db.reclaimer.setDropped(d); err != nil {
 		return err
 	}
+
 	for _, p := range db.parts.snapshot() {
 		if hidden := d.hides(p.Meta().Part.Seq, db.ShardBits()); hidden != nil {
 			p.use.Lock() // Waits for readers; later ones see what is hidden.
@@ -222,16 +227,19 @@ func (r *reclaimer) runDue(ctx context.Context, now time.Time) error {
 		return nil
 	}
 	r.dueAt = now.Add(reclaimEvery)
+
 	perDay := map[int64]int{}
 	all := r.db.parts.snapshot()
 	for _, p := range all {
 		perDay[floor(p.Meta().Part.Start, dayMillis)]++
 	}
+
 	var errs []error // An error in one part must not stop the others.
 	for _, p := range all {
 		if p.Hidden() == nil || p.reclaimed || !r.db.parts.contains(p) { // It may have gone during a rewrite that failed.
 			continue
 		}
+
 		begin, start := time.Now(), floor(p.Meta().Part.Start, dayMillis)
 		settled := perDay[start] == 1 && now.UnixMilli() >= start+dayMillis+r.db.opts.SealAfter.Milliseconds()
 		info, err := r.reclaimPart(ctx, p, settled)
@@ -241,6 +249,8 @@ func (r *reclaimer) runDue(ctx context.Context, now time.Time) error {
 		if err != nil {
 			errs = append(errs, fmt.Errorf("part %s: %w", p.Meta().Part, err))
 		}
+
+		// One part is enough for a round. The pause keeps the job to a small share of the time.
 		if info.Freed > 0 {
 			info.Duration = time.Since(begin)
 			r.db.metrics.reclaimed(info)
@@ -251,16 +261,21 @@ func (r *reclaimer) runDue(ctx context.Context, now time.Time) error {
 			return errors.Join(errs...)
 		}
 	}
+
 	return errors.Join(append(errs, r.forgetDropped())...)
 }
 
 // reclaimPart frees what it can; settled says that the part will not be rewritten for another reason.
 func (r *reclaimer) reclaimPart(ctx context.Context, p *part, settled bool) (info DropInfo, err error) {
 	info.Part = p.Meta().Part.String()
+
+	// Delete the tables that have only dropped shards.
 	var left int64
 	if info.Freed, left, err = p.Trim(ctx, r.db.store); err != nil {
 		return info, err
 	}
+
+	// The other rows are freed by a rewrite, if they are a large share of the part, and no seal will rewrite it anyway.
 	empty, err := r.emptied(p)
 	switch {
 	case err != nil:
@@ -271,6 +286,7 @@ func (r *reclaimer) reclaimPart(ctx context.Context, p *part, settled bool) (inf
 	case !empty && !settled:
 		return info, nil
 	}
+
 	// This frees space, so it may use the reserve.
 	if err := r.db.rewriter.room([]*part{p}, storeMargin); err != nil && !empty {
 		return info, err
@@ -304,7 +320,7 @@ func (r *reclaimer) emptied(p *part) (bool, error) {
 
 // forgetDropped removes entries of shards that have nothing left to hide.
 func (r *reclaimer) forgetDropped() error {
-	if len(r.db.obsolete.names) > 0 {
+	if r.db.obsolete.count() > 0 {
 		return nil // The hidden samples would be back after a restart.
 	}
 	left := dropped{}

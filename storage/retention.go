@@ -29,6 +29,24 @@ func (r *Retention) longest() time.Duration {
 	return longest
 }
 
+// expiry returns the times before which parts are dropped, by the width of their windows.
+func (r *Retention) expiry(now time.Time) func(width int64) int64 {
+	raw := now.Add(-r.Raw).UnixMilli()
+	last := now.Add(-r.longest()).UnixMilli()
+	folds := len(r.keeps()) > 0
+	return func(width int64) int64 {
+		switch {
+		case slices.ContainsFunc(r.Tiers, func(t Tier) bool { return t.Width.Milliseconds() == width && t.Retention == 0 }):
+			return math.MaxInt64
+		case folds:
+			return last
+		case width == 0:
+			return raw
+		}
+		return math.MinInt64 // Without any tier, windows that exist stay.
+	}
+}
+
 // SetRetention replaces the retention of the Options. It does not wait for a deletion or a downsampling that has already begun.
 func (db *DB) SetRetention(r Retention) error {
 	o := Options{Retention: r.Raw, RetentionBytes: r.Bytes, Tiers: slices.Clone(r.Tiers)}
@@ -90,7 +108,53 @@ type retainer struct {
 	limitReached atomic.Int64 // see Extent.LimitReached
 }
 
-// retained is a part as seen by expired and foldable.
+// runDue drops the parts that are too old, and the oldest ones that exceed the size limit.
+func (r *retainer) runDue(ctx context.Context, now time.Time) error {
+	// Finish the deletions that have failed earlier, before more samples are given up for space.
+	if err := r.db.obsolete.dropAll(ctx); err != nil {
+		return err
+	}
+
+	parts := r.db.parts.snapshot()
+	list := retainedOf(parts)
+	before, limit := r.expiryAt(now), r.db.retention.Load().Bytes
+	excess := oversize(list, limit)
+
+	// Downsampling frees space and loses less. It can wait for the rewrite of a day, but not for that of a month.
+	if excess > 0 && r.downsamplesNext(list, now) {
+		excess = 0
+		r.db.rewriter.abandonIf(sizeExceeded, (*longWork).rewritesOnlyWindows)
+	}
+
+	for _, i := range r.allowed(list, expired(list, before, excess)) {
+		p, maxT, width := parts[i], list[i].maxT, list[i].width
+		r.db.rewriter.abandonReaderOf(p)
+		r.keptFrom.Store(max(r.keptFrom.Load(), maxT+1))
+
+		// SizeCut reports every part that would have stayed without the limit. Extent reports the limit only if it has cut into the
+		// retention time. The two differ while the clock is not trusted, since even overdue parts then go only for their size.
+		if maxT >= before(width) {
+			r.recordSizeDrop(sizeDrop{at: r.db.opts.Clock.Now().UnixMilli(), before: maxT + 1})
+		}
+		if maxT >= r.db.retention.Load().expiry(now)(width) {
+			r.limitReached.Store(limit)
+		}
+
+		// A part that is only removed from the list would be back after a restart, so each is deleted at once.
+		r.db.supersede([]*part{p})
+		if err := r.db.obsolete.dropAll(ctx); err != nil {
+			return err
+		}
+
+		if f := r.db.opts.Events.Retained; f != nil {
+			f(p.Meta().Part.String())
+		}
+		r.db.metrics.retained.Inc()
+	}
+	return nil
+}
+
+// retained is a part as seen by expired and downsamplePolicy.
 type retained struct {
 	start, maxT int64
 	bytes       int64
@@ -133,49 +197,13 @@ func expired(parts []retained, before func(width int64) int64, excess int64) (go
 	return gone
 }
 
-func (r *retainer) runDue(ctx context.Context, now time.Time) error {
-	if err := r.db.obsolete.dropAll(ctx); err != nil {
-		return err
-	}
-	parts := r.db.parts.snapshot()
-	list := retainedOf(parts)
-	before, limit := r.expiryAt(now), r.db.retention.Load().Bytes
-	excess := oversize(list, limit)
-	if excess > 0 && r.downsamplesNext(list, now) {
-		// Downsampling frees space and loses less. It can wait for the rewrite of a day, but not for that of a month.
-		excess = 0
-		r.db.rewriter.abandonIf(sizeExceeded, (*longWork).rewritesOnlyWindows)
-	}
-
-	// A part that is only removed from the list would be back after a restart, so each is deleted at once.
-	for _, i := range r.allowed(list, expired(list, before, excess)) {
-		p := parts[i]
-		r.db.rewriter.abandonReaderOf(p)
-		r.keptFrom.Store(max(r.keptFrom.Load(), p.Meta().MaxT+1))
-		if list[i].maxT >= before(list[i].width) {
-			r.recordSizeDrop(sizeDrop{at: r.db.opts.Clock.Now().UnixMilli(), before: list[i].maxT + 1})
-		}
-		if list[i].maxT >= r.db.expiry(now)(list[i].width) {
-			r.limitReached.Store(limit)
-		}
-		r.db.supersede([]*part{p})
-		if err := r.db.obsolete.dropAll(ctx); err != nil {
-			return err
-		}
-		if f := r.db.opts.Events.Retained; f != nil {
-			f(p.Meta().Part.String())
-		}
-		r.db.metrics.retained.Inc()
-	}
-	return nil
-}
-
-// expiryAt is expiry for a clock that may be wrong.
+// expiryAt is Retention.expiry for a clock that may be wrong.
 func (r *retainer) expiryAt(now time.Time) func(width int64) int64 {
 	if r.db.clockWatch.onTrial() {
 		return func(int64) int64 { return math.MinInt64 }
 	}
-	return r.db.expiry(r.db.opts.Clock.Reached(now))
+	reached := r.db.opts.Clock.Reached(now)
+	return r.db.retention.Load().expiry(reached)
 }
 
 // downsamplesNext reports whether raw samples are due for downsampling.
@@ -203,32 +231,14 @@ func (db *DB) OldestRetained() int64 {
 	// Samples pass from the head into parts, so looking in that order misses none.
 	oldest := db.head.OldestSample()
 
-	before := db.expiry(db.opts.Clock.Now())
+	now := db.opts.Clock.Now()
+	before := db.retention.Load().expiry(now)
 	for _, p := range db.parts.snapshot() {
 		if m := p.Meta(); db.retention.Load().Bytes > 0 || before(widths[m.Part.Tier]) != math.MinInt64 {
 			oldest = min(oldest, m.MinT)
 		}
 	}
 	return oldest
-}
-
-// expiry returns the times before which parts are dropped, by the width of their windows.
-func (db *DB) expiry(now time.Time) func(width int64) int64 {
-	r := db.retention.Load()
-	raw := now.Add(-r.Raw).UnixMilli()
-	last := now.Add(-r.longest()).UnixMilli()
-	folds := len(r.keeps()) > 0
-	return func(width int64) int64 {
-		switch {
-		case slices.ContainsFunc(r.Tiers, func(t Tier) bool { return t.Width.Milliseconds() == width && t.Retention == 0 }):
-			return math.MaxInt64
-		case folds:
-			return last
-		case width == 0:
-			return raw
-		}
-		return math.MinInt64 // Without any tier, windows that exist stay.
-	}
 }
 
 // KeptFrom returns the time from which on retention has dropped nothing, whether for age or for size. Other nodes may have
@@ -243,7 +253,7 @@ type sizeDrop struct {
 	before int64 // the end of the part, exclusive
 }
 
-// recordSizeDrop remembers a drop, and forgets the earlier ones that reached no further. The maintenance lock must be held.
+// recordSizeDrop remembers a drop, and forgets the earlier ones that reached no further.
 func (r *retainer) recordSizeDrop(d sizeDrop) {
 	drops := r.sizeDrops
 	for n := len(drops); n > 0 && (drops[n-1].before <= d.before || n >= maxSizeDrops); n-- {

@@ -196,14 +196,14 @@ func finisherOf(tier keys.Tier) finisher {
 //
 // The maintenance lock is released meanwhile: see runUnlocked.
 func (r *rewriter) rewrite(ctx context.Context, job rewriteJob) (*part, error) {
+	// The marks of the inputs go with them, so the log must no longer have their samples.
 	if err := r.db.checkpointer.settleLog(ctx, job.inputs); err != nil {
 		return nil, err
 	}
 
 	// The result is numbered at the same moment at which the merge notes what is hidden. So each deletion is either carried out
 	// by the merge, or comes later and applies to the result.
-	job.as.Seq = r.db.parts.nextSeq
-	r.db.parts.nextSeq++
+	job.as.Seq = r.db.parts.takeSeq()
 	merge := r.db.newMerge(job)
 
 	var built builtParts
@@ -216,10 +216,13 @@ func (r *rewriter) rewrite(ctx context.Context, job rewriteJob) (*part, error) {
 		return nil, err
 	}
 
-	if len(job.changed) > 0 { // Not before the merge, since an open entry holds back the stamps of readers.
+	// The change is not recorded before the merge, since an open entry holds back the stamps of readers.
+	if len(job.changed) > 0 {
 		end := r.db.beginRewrite(job.changed...)
 		defer end()
 	}
+
+	// Deleted samples could not be removed from unreadable chunks. Their tombstones must be durable before the result is.
 	for _, s := range merge.keptStones {
 		s.MaxSeq = job.as.Seq
 		if err := r.db.deletes.add(r.db.store, s, 0); err != nil {
@@ -227,10 +230,13 @@ func (r *rewriter) rewrite(ctx context.Context, job rewriteJob) (*part, error) {
 			return nil, err
 		}
 	}
+
+	// From here on, a restart finds the result and drops the inputs.
 	if err := r.db.ingestBuilt(ctx, built); err != nil {
 		return nil, err
 	}
 
+	// Shards that were dropped during the merge are hidden before any reader can see the result.
 	for _, p := range built.parts {
 		r.db.hide(p, r.db.reclaimer.dropped.hides(job.as.Seq, r.db.ShardBits()))
 	}
@@ -241,10 +247,10 @@ func (r *rewriter) rewrite(ctx context.Context, job rewriteJob) (*part, error) {
 	return built.parts[0], nil
 }
 
-// dropInputs is dropGone after a rewrite. There may be thousands of inputs, each of which takes two syncs, so it lets short work in
-// between them.
+// dropInputs deletes the obsolete parts after a rewrite. There may be thousands of inputs, each of which takes two syncs, so it
+// lets short work in between them.
 func (r *rewriter) dropInputs(ctx context.Context) error {
-	for len(r.db.obsolete.names) > 1 {
+	for r.db.obsolete.count() > 1 {
 		if err := r.db.obsolete.dropFirst(ctx); err != nil {
 			return err
 		}

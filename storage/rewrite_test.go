@@ -143,17 +143,17 @@ func TestRunDoesShortWorkDuringItsRewrite(t *testing.T) {
 		<-stuck
 		require.Equal(t, expiring, db.OldestRetained())
 
-		stateAfter := func(d time.Duration) state {
+		stateAfter := func(d time.Duration) flushState {
 			time.Sleep(d)
 			db.maintenance.Lock()
 			defer db.maintenance.Unlock()
 			return db.flusher.state(time.Now())
 		}
 		refs = define(t, db, 1)
-		for at := today; !decide(stateAfter(0)).checkpoint; at++ {
+		for at := today; !planFlush(stateAfter(0)).checkpoint; at++ {
 			put(t, db, row(refs, at, 1))
 		}
-		require.False(t, decide(stateAfter(2*maintainInterval)).checkpoint)
+		require.False(t, planFlush(stateAfter(2*maintainInterval)).checkpoint)
 		require.Equal(t, today+testSlot, stateAfter(time.Hour).line)
 		require.Equal(t, today+testSlot, stateAfter(db.opts.Grace).flushedBefore)
 		require.Equal(t, sealed, db.OldestRetained())

@@ -89,11 +89,11 @@ func (s *sealer) days(now int64) []day {
 		d.parts++
 		d.bytes, d.largest = d.bytes+m.Bytes, max(d.largest, m.Bytes)
 		if d.parts == 2 {
-			var known bool
-			if d.wait, known = s.waits[start]; !known {
-				d.wait.since = now
+			wait, known := s.waits[start]
+			if !known {
+				wait.since = now
 			}
-			waits[start] = d.wait
+			d.wait, waits[start] = wait, wait
 		}
 	}
 	s.waits = waits
@@ -102,17 +102,22 @@ func (s *sealer) days(now int64) []day {
 
 // runDue seals one day, if one is due.
 func (s *sealer) runDue(ctx context.Context, now int64) error {
+	// Merging a day that has windows downsamples its raw samples, so it must wait as long as they do.
 	policy := s.db.downsampler.policy(nil, now)
-	days := slices.DeleteFunc(s.days(now), func(d day) bool { return d.width > 0 && policy.waits(d.start) }) // Merging would fold them.
-	d, ok := sealable(days, now, s.db.opts.SealAfter.Milliseconds())
-	if ok {
+	days := slices.DeleteFunc(s.days(now), func(d day) bool { return d.width > 0 && policy.waits(d.start) })
+
+	after := s.db.opts.SealAfter.Milliseconds()
+	if d, ok := sealable(days, now, after); ok {
 		return s.retryLater(ctx, d.start, now, s.mergeDay(ctx, d))
 	}
+
 	// A day that can't be sealed yet is the one that queries read most, so many imported parts are merged among themselves.
 	for _, d := range days {
-		if d.parts <= overlayParts || d.width > 0 || now < d.wait.retry || now >= d.start+dayMillis+s.db.opts.SealAfter.Milliseconds() {
+		isRecent := d.width == 0 && now < d.start+dayMillis+after
+		if !isRecent || d.parts <= overlayParts || now < d.wait.retry {
 			continue
 		}
+
 		imported := slices.DeleteFunc(s.db.partsFrom(d.start, d.start+dayMillis), (*part).flushed)
 		bytes, largest := int64(0), int64(0)
 		for _, p := range imported {
@@ -190,6 +195,7 @@ func (s *sealer) sealParts(ctx context.Context, start int64, old []*part) error 
 	for _, p := range old {
 		info.BytesIn += p.Meta().Bytes
 	}
+
 	// The reserve is for flushes and checkpoints, and sealing can wait.
 	err := s.db.rewriter.room(old, s.db.reserve())
 	var sealed *part
@@ -199,8 +205,8 @@ func (s *sealer) sealParts(ctx context.Context, start int64, old []*part) error 
 	if err != nil {
 		return fmt.Errorf("seal %s: %w", info.Day, err)
 	}
-	delete(s.waits, start)
-	s.db.arrivals.imports.merged(start, start+dayMillis)
+	s.restartWaits(start, start+dayMillis)
+
 	info.Parts, info.Duration = len(old), time.Since(begin)
 	if sealed != nil {
 		m := sealed.Meta()
@@ -211,6 +217,12 @@ func (s *sealer) sealParts(ctx context.Context, start int64, old []*part) error 
 		f(info)
 	}
 	return s.db.rewriter.dropInputs(ctx)
+}
+
+// restartWaits notes that the parts of a day or month have been merged, so that later ones wait for their own merge from the start.
+func (s *sealer) restartWaits(start, end int64) {
+	delete(s.waits, start)
+	s.db.arrivals.imports.merged(start, end)
 }
 
 // partsFrom returns the parts that start in a range, as many as one can replace.

@@ -54,9 +54,12 @@ type inspection struct {
 // runDue frees the space of expired samples in one part.
 func (s *sweeper) runDue(ctx context.Context, now time.Time) error {
 	ps := s.db.policies.Load()
-	if len(ps.Current.Rules)+len(ps.Retired) == 0 || now.Before(s.dueAt) && s.dueAt.Sub(now) < expiry.Day {
+	paused := now.Before(s.dueAt) && s.dueAt.Sub(now) < expiry.Day
+	if len(ps.Current.Rules)+len(ps.Retired) == 0 || paused {
 		return nil
 	}
+
+	// Inspect the parts until one is rewritten or the budget is used up. Each remembers its result, so the next round goes on from there.
 	var errs []error // An error in one part must not stop the others.
 	round := time.Now()
 	for _, p := range s.db.parts.snapshot() {
@@ -77,17 +80,21 @@ func (s *sweeper) runDue(ctx context.Context, now time.Time) error {
 			return errors.Join(errs...)
 		}
 	}
+
 	if len(errs) > 0 {
 		s.dueAt = now.Add(sealRetry)
 		return errors.Join(errs...)
 	}
+
+	// No part has samples left that only a retired policy hides, so those policies can go.
 	s.dueAt = now.Add(reclaimEvery)
-	if len(ps.Retired) == 0 || len(s.db.obsolete.names) > 0 { // Replaced parts would be back after a restart.
+	if len(ps.Retired) == 0 || s.db.obsolete.count() > 0 { // Replaced parts would be back after a restart.
 		return nil
 	}
 	return s.db.setPolicies(&policies{Current: ps.Current, generation: ps.generation})
 }
 
+// sweepPart inspects a part unless that was done at the same stage, and rewrites it if that is due.
 func (s *sweeper) sweepPart(ctx context.Context, p *part, ps *policies) (rewritten bool, err error) {
 	m, stage := p.Meta(), ps.stageOf(p.Meta())
 	if last := p.swept.Load(); last != nil && last.stage == stage {

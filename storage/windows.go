@@ -47,7 +47,7 @@ func (db *DB) splitDays(metas []block.Meta) (parts []block.Meta, days map[keys.P
 		}
 	}
 	for p := range all {
-		db.obsolete.names = append(db.obsolete.names, p)
+		db.obsolete.add(p)
 	}
 	return parts, days
 }
