@@ -49,36 +49,49 @@ func (s *session) calendar() calendar {
 
 // round copies what has changed, and writes a manifest. Without an error, it may still have left older times for the next round.
 // request is nil unless an operator waits for it.
+//
+// A round can fail in two ways. An error, such as an unusable bucket, ends it at once. A problem, such as samples that can't be read,
+// only makes the backup incomplete: the round still writes a manifest for what it has copied, and then returns errIncomplete.
 func (s *session) round(ctx context.Context, interval time.Duration, request *Request) error {
 	s.recordVotes()
 	s.uploaded, s.warned, s.repeats = 0, false, 0
-	lacked := s.opts.Store.Losses() // What is filled in during this round is copied only by the next.
+
+	// The losses are noted before anything is copied, since samples that are filled in during this round are copied only by the next.
+	lacked := s.opts.Store.Losses()
+
+	// Add the changes since the last round to the backlog, and copy it.
 	postponed, err := s.begin(ctx, request)
 	if err != nil {
 		return err
 	}
 	problem, err := s.copyChanges(ctx, interval)
-	for end := time.Now().Add(doubtBudget); request != nil && err == nil && len(uncopied(s.cursor)) == 0 && time.Now().Before(end); {
-		j, ok := s.contents.nextDoubt(s.todo, s.calendar(), false)
-		if !ok {
-			break
-		}
-		_, err = s.run(ctx, j, time.Until(end))
-	}
 	if err != nil {
 		return err
 	}
+
+	// Comparisons normally run in the background, but an operator who asks for a backup gets some of them at once.
+	if request != nil {
+		if err := s.checkDoubts(ctx); err != nil {
+			return err
+		}
+	}
+
 	m := archive.Manifest{CompleteAt: s.checkpoint.CompleteAt, Missing: uncopied(s.cursor), Coverage: lacked.Merge(s.opts.Store.Losses())}
 	m.Drill = s.opts.Drill != nil && s.opts.Drill()
 	if s.opts.Followed != nil {
 		m.Followed = s.opts.Followed()
 	}
-	if postponed && problem == nil {
+
+	// Only the first problem with the samples is reported. Whether the bucket has lost some for good is known only once all are copied.
+	switch {
+	case problem != nil:
+	case postponed:
 		problem = errPostponed
-	}
-	if problem == nil && len(m.Missing) == 0 {
+	case len(m.Missing) == 0:
 		problem = s.irreplaceable()
 	}
+
+	// If the catalog can't be read, the backup keeps the previous one. Its deletions are updated in either case.
 	c, err := s.opts.Catalog(ctx)
 	if err != nil {
 		problem = errors.Join(problem, fmt.Errorf("read rules, pushed groups and metadata: %w", err))
@@ -86,7 +99,10 @@ func (s *session) round(ctx context.Context, interval time.Duration, request *Re
 	}
 	c.Deletions, m.Deleted = s.deletions()
 	c.Deletions = s.contents.deletions(s.catalog.Deletions, c.Deletions, s.calendar().reached-s.keep().Milliseconds())
-	if m.Complete = problem == nil && len(m.Missing) == 0; m.Complete {
+
+	// Write the manifest. An incomplete one keeps the time of the last complete backup.
+	m.Complete = problem == nil && len(m.Missing) == 0
+	if m.Complete {
 		m.CompleteAt = s.cursor.At
 	}
 	if err := s.commit(ctx, m, c, request != nil && request.ResolveFork); err != nil {
@@ -169,6 +185,21 @@ func (s *session) copyChanges(ctx context.Context, interval time.Duration) (prob
 			problem = o.unreadable
 		}
 	}
+}
+
+// checkDoubts compares and consolidates the periods that are in doubt, for at most doubtBudget, and only while no change is uncopied.
+func (s *session) checkDoubts(ctx context.Context) error {
+	end := time.Now().Add(doubtBudget)
+	for len(uncopied(s.cursor)) == 0 && time.Now().Before(end) {
+		j, ok := s.contents.nextDoubt(s.todo, s.calendar(), false)
+		if !ok {
+			break
+		}
+		if _, err := s.run(ctx, j, time.Until(end)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // step does a little work in the background, and returns the pause that must follow. It returns false if there is none to do.
