@@ -50,7 +50,7 @@ func (s *settings) sharedFlags(fs *flag.FlagSet) {
 	fs.StringVar(&s.scenarioList, "scenarios", "steady,million,backfill,day,labels,restart", "scenarios to run, of which -clusters uses the first; there is also hours, which takes half an hour")
 	fs.Func("clusters", "clusters of Barograph to measure: `NODESxREPLICAS,...`; with 0 replicas the nodes are of no cluster", s.setClusters)
 	fs.BoolVar(&s.spread, "measure", false, "with -clusters, also measure queries with push-down and without, and how shards move to a node that joins")
-	fs.IntVar(&s.runs, "runs", 1, "times that all of it is done")
+	fs.IntVar(&s.runs, "runs", 1, "how many times to run the whole measurement")
 	fs.IntVar(&s.series, "series", 0, "live series, instead of the measurement's own number")
 	fs.DurationVar(&s.span, "span", 0, "time that the samples span, instead of the measurement's own")
 	fs.IntVar(&s.perSeries, "per-series", 0, "samples of one series in a request, instead of the scenario's number")

@@ -62,7 +62,7 @@ func Perform(o Options) error {
 			o.Logger.Warn("The recovery has reset a replicated state", "consequence", loss)
 		}
 	case errors.As(err, new(*consensus.StateError)) && o.Group.Halted() != nil: // The node can still serve writes and queries.
-		o.Logger.Error("Not replacing the Raft group, because a state has failed that was not to be reset", "err", err)
+		o.Logger.Error("Not replacing the Raft group: a replicated state has failed, and `cluster recover` did not name it in --reset-state", "err", err)
 	default:
 		return err
 	}

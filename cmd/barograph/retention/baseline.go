@@ -60,7 +60,8 @@ func (s *situation) reconstruct(old record) record {
 	return r
 }
 
-// reconcile returns as much of a stale record as deletes nothing that release 0.4.0, with its former retention, has kept since.
+// reconcile updates a stale record. Release 0.4.0 may have run since old was written, and kept data by the retention former. The
+// result has the times and the size limit of old, except where going back to them would delete some of that data.
 func (s *situation) reconcile(former, old record) record {
 	r := record{Times: old.Times, Size: old.Size, Cluster: old.Cluster, Overridden: former.Overridden}
 	maps.Copy(r.Overridden, old.Overridden)
