@@ -10,40 +10,40 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestDecide(t *testing.T) {
+func TestPlanFlush(t *testing.T) {
 	const slot, grace = int64(7_200_000), int64(600_000)
-	base := state{
+	base := flushState{
 		slot: slot, grace: grace, oldest: math.MaxInt64, lateLimit: 100, checkpointMin: 1000,
 	}
 	for _, tc := range []struct {
 		name string
-		set  func(*state)
-		want need
+		set  func(*flushState)
+		want flushPlan
 	}{
-		{"empty head", func(s *state) { s.now = 10 * slot }, need{before: 9 * slot}},
-		{"slot running", func(s *state) { s.now = 10*slot + grace - 1; s.flushedBefore = 9 * slot; s.oldest = 9 * slot }, need{before: 9 * slot, line: true}},
-		{"slot ended, grace over", func(s *state) { s.now = 10*slot + grace; s.flushedBefore = 9 * slot; s.oldest = 9 * slot }, need{flush: true, before: 10 * slot}},
-		{"slot running, line drawn", func(s *state) {
+		{"empty head", func(s *flushState) { s.now = 10 * slot }, flushPlan{before: 9 * slot}},
+		{"slot running", func(s *flushState) { s.now = 10*slot + grace - 1; s.flushedBefore = 9 * slot; s.oldest = 9 * slot }, flushPlan{before: 9 * slot, line: true}},
+		{"slot ended, grace over", func(s *flushState) { s.now = 10*slot + grace; s.flushedBefore = 9 * slot; s.oldest = 9 * slot }, flushPlan{flush: true, before: 10 * slot}},
+		{"slot running, line drawn", func(s *flushState) {
 			s.now, s.line, s.flushedBefore, s.oldest = 10*slot+1, 10*slot, 9*slot, 9*slot
-		}, need{before: 9 * slot}},
-		{"slot running, grace as long as a slot", func(s *state) {
+		}, flushPlan{before: 9 * slot}},
+		{"slot running, grace as long as a slot", func(s *flushState) {
 			s.now, s.grace, s.flushedBefore, s.oldest = 11*slot-1, slot, 9*slot, 9*slot
-		}, need{before: 9 * slot}},
-		{"slot ended, nothing of it", func(s *state) { s.now = 10 * slot; s.flushedBefore = 9 * slot; s.oldest = 10 * slot }, need{before: 9 * slot}},
-		{"few late samples wait", func(s *state) {
+		}, flushPlan{before: 9 * slot}},
+		{"slot ended, nothing of it", func(s *flushState) { s.now = 10 * slot; s.flushedBefore = 9 * slot; s.oldest = 10 * slot }, flushPlan{before: 9 * slot}},
+		{"few late samples wait", func(s *flushState) {
 			s.now, s.flushedBefore, s.oldest, s.lateBytes = 10*slot+grace, 10*slot, slot, 100
-		}, need{before: 10 * slot}},
-		{"many late samples do not", func(s *state) {
+		}, flushPlan{before: 10 * slot}},
+		{"many late samples do not", func(s *flushState) {
 			s.now, s.flushedBefore, s.oldest, s.lateBytes = 10*slot+grace, 10*slot, slot, 101
-		}, need{flush: true, before: 10 * slot}},
-		{"little log", func(s *state) { s.logBytes = 1000 }, need{before: -slot}},
-		{"much log", func(s *state) { s.logBytes = 1001 }, need{before: -slot, checkpoint: true}},
-		{"much log for a small head only", func(s *state) { s.logBytes, s.lastCheckpoint = 1001, 1001 }, need{before: -slot}},
+		}, flushPlan{flush: true, before: 10 * slot}},
+		{"little log", func(s *flushState) { s.logBytes = 1000 }, flushPlan{before: -slot}},
+		{"much log", func(s *flushState) { s.logBytes = 1001 }, flushPlan{before: -slot, checkpoint: true}},
+		{"much log for a small head only", func(s *flushState) { s.logBytes, s.lastCheckpoint = 1001, 1001 }, flushPlan{before: -slot}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			s := base
 			tc.set(&s)
-			require.Equal(t, tc.want, decide(s))
+			require.Equal(t, tc.want, planFlush(s))
 		})
 	}
 }
@@ -130,4 +130,35 @@ func TestMarksKeep(t *testing.T) {
 	} {
 		require.Equal(t, tc.want, ms.keep(tc.segment)(tc.t), "segment %d, time %d", tc.segment, tc.t)
 	}
+}
+
+// Idle series leave the head within an hour of the flush of their last samples, and no others do. The test controls the
+// clock.
+func TestQuietSeriesLeave(t *testing.T) {
+	ctx := context.Background()
+	db := run(t, vfs.NewMem(), Options{Retention: century})
+	refs := define(t, db.DB, 10)
+	stay := refs[:4]
+	var flushed, left int64
+	for at := longAgo; left == 0; at += time.Minute.Milliseconds() {
+		put(t, db.DB, row(stay, at, 1))
+		if at < longAgo+testSlot/2 {
+			put(t, db.DB, row(refs[4:], at, 1))
+		}
+		db.Maintain(ctx, time.UnixMilli(at))
+		if flushed == 0 && len(db.Stats(1).Parts) > 0 {
+			flushed = at
+		}
+		switch db.Active() {
+		case len(refs):
+		case len(stay):
+			left = at
+		default:
+			require.Fail(t, "%d remain", "%d are there", db.Active())
+		}
+		require.LessOrEqual(t, at, longAgo+10*testSlot+time.Hour.Milliseconds(), "no idle series has left the head")
+	}
+	require.NotZero(t, flushed)
+	require.LessOrEqual(t, left-flushed, time.Hour.Milliseconds())
+	require.Len(t, readAll(t, db.DB), len(refs), "samples of series that left the head are readable")
 }

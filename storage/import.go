@@ -7,6 +7,7 @@ import (
 	"maps"
 	"runtime"
 	"slices"
+	"time"
 	"unsafe"
 
 	"github.com/barograph-db/barograph/storage/block"
@@ -188,7 +189,7 @@ func (in *importing) write(ctx context.Context) error {
 	if err := db.room(in.bytes + db.reserve()); err != nil {
 		return fmt.Errorf("import: %w", err)
 	}
-	if err := db.mark(in.format); err != nil {
+	if err := db.format.add(in.format); err != nil {
 		return fmt.Errorf("import: %w", err)
 	}
 	end, err := db.beginChange(in.cause, in.spans()...)
@@ -196,8 +197,7 @@ func (in *importing) write(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("import: %w", err)
 	}
-	builders, err := in.build(db.maintenance.nextSeq)
-	db.maintenance.nextSeq++
+	builders, err := in.build(db.parts.takeSeq())
 	clear(in.parts)
 	in.bytes = 0
 	if err != nil {
@@ -214,7 +214,7 @@ func (in *importing) write(ctx context.Context) error {
 		m := p.Meta()
 		changed := chunk.Interval{MinT: m.MinT, MaxT: m.MaxT}.Widen(widths[m.Part.Tier])
 		db.changes.Add(series.Span{Mint: changed.MinT, Maxt: changed.MaxT})
-		db.maintenance.imports.add(floor(m.Part.Start, dayMillis))
+		db.arrivals.imports.add(floor(m.Part.Start, dayMillis))
 	}
 	in.info.Parts += written.Parts
 	in.info.Series += written.Series
@@ -262,4 +262,38 @@ func (in *importing) build(seq uint32) (builders []*block.Builder, err error) {
 		}
 	}
 	return builders, err
+}
+
+const (
+	// maxUnmergedParts is the backlog of merges at which moves and imports pause. It is above maxImportedParts, so that a single
+	// day or month is merged before then.
+	maxUnmergedParts = 2 * maxImportedParts
+	// backlogInterval is how often a paused move checks the backlog.
+	backlogInterval = time.Second
+)
+
+// WaitForMerges waits while too many parts await merging and a rewrite is in progress. A move or an import calls it before each request,
+// since it can add parts faster than they are merged, and each costs memory and slows queries. It never waits for merges that are
+// not due or that fail. The caller must not hold up deletions meanwhile.
+func (db *DB) WaitForMerges(ctx context.Context) error {
+	for db.rewriting.locked() && unmergedParts(db.parts.snapshot()) > maxUnmergedParts {
+		select {
+		case <-time.After(backlogInterval):
+			db.metrics.mergeWait.Add(backlogInterval.Seconds())
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+	return nil
+}
+
+// unmergedParts counts the parts that start on the same day as the previous one.
+func unmergedParts(parts []*part) (n int) {
+	dayOf := func(p *part) int64 { return floor(p.Meta().Part.Start, dayMillis) }
+	for i := 1; i < len(parts); i++ {
+		if dayOf(parts[i]) == dayOf(parts[i-1]) && !isOverflow(parts, i) {
+			n++
+		}
+	}
+	return n
 }

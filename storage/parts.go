@@ -2,11 +2,13 @@ package storage
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"sync"
 	"sync/atomic"
 
 	"github.com/barograph-db/barograph/storage/block"
+	"github.com/barograph-db/barograph/storage/keys"
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/summaries"
 )
@@ -77,12 +79,20 @@ type partList struct {
 		sync.RWMutex
 		parts []*part // immutable; replaced as a whole
 	}
+	// nextSeq is the sequence number of the next parts to be written. DB.maintenance guards it.
+	nextSeq uint32
 }
 
 func (l *partList) snapshot() []*part {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	return l.mu.parts
+}
+
+// takeSeq returns a new sequence number. The caller holds DB.maintenance.
+func (l *partList) takeSeq() uint32 {
+	l.nextSeq++
+	return l.nextSeq - 1
 }
 
 func (l *partList) contains(p *part) bool { return slices.Contains(l.snapshot(), p) }
@@ -131,3 +141,74 @@ func (l *partList) overlapping(mint, maxt int64) []*part {
 
 // span returns the times of the part's first and last sample.
 func (p *part) span() series.Span { return series.Span{Mint: p.Meta().MinT, Maxt: p.Meta().MaxT} }
+
+// supersede removes parts from the list. Their successor, if any, has their samples from now on, also for readers that
+// already have the old parts in a list.
+func (db *DB) supersede(old []*part, successors ...*part) {
+	db.parts.replace(old, successors...)
+	for _, p := range old {
+		p.use.Lock() // Waits for readers; later ones see that the part is gone.
+		p.gone, p.successors = true, successors
+		p.use.Unlock()
+		db.obsolete.add(p.Meta().Part)
+		if p.days != nil {
+			db.obsolete.add(p.days.Meta().Part)
+		}
+		if len(successors) == 0 {
+			db.changes.Add(p.span())
+			end := db.beginRewrite(p.span()) // The part is still on disk.
+			end()
+		}
+	}
+}
+
+// obsoleteParts has the parts that were removed from the list, but are still on disk. They would be back after a restart, so
+// whatever hides their samples must be kept until they are deleted.
+type obsoleteParts struct {
+	db *DB
+
+	names []keys.Part // in the order of their removal
+}
+
+func (o *obsoleteParts) add(name keys.Part) { o.names = append(o.names, name) }
+
+func (o *obsoleteParts) count() int { return len(o.names) }
+
+// dropAll deletes parts that were removed from the list, in that order: a part that replaces others must stay until they
+// are deleted. After an error the rest is left for the next call.
+func (o *obsoleteParts) dropAll(ctx context.Context) error {
+	for len(o.names) > 0 {
+		if err := o.dropFirst(ctx); err != nil {
+			return err
+		}
+	}
+	o.db.logRewrites()
+	return nil
+}
+
+func (o *obsoleteParts) dropFirst(ctx context.Context) error {
+	if err := block.Drop(ctx, o.db.store, o.names[0]); err != nil {
+		return err
+	}
+	o.names = o.names[1:]
+	return nil
+}
+
+// dropReplaced deletes parts that others have replaced but a crash left on disk, and returns the valid ones. Older parts are
+// deleted first: such a part may be the only one that says that an even older one is replaced.
+func (o *obsoleteParts) dropReplaced(ctx context.Context, metas []block.Meta) ([]block.Meta, error) {
+	replaced := map[keys.Part]bool{}
+	for _, m := range metas {
+		for _, p := range m.Replaces {
+			replaced[p] = true
+		}
+	}
+	gone := func(m block.Meta) bool { return replaced[m.Part] }
+	for _, m := range metas {
+		if gone(m) {
+			o.add(m.Part)
+		}
+	}
+	slices.SortFunc(o.names, func(a, b keys.Part) int { return cmp.Compare(a.Seq, b.Seq) })
+	return slices.DeleteFunc(metas, gone), o.dropAll(ctx)
+}

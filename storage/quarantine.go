@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"time"
 
 	"github.com/barograph-db/barograph/storage/block"
 	"github.com/barograph-db/barograph/storage/integrity"
 	"github.com/barograph-db/barograph/storage/keys"
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 // A damaged part fails every read of its time range. If its samples can be fetched from elsewhere, the caller quarantines it
@@ -50,7 +52,7 @@ func (db *DB) unreadable(err error) {
 		if bad.Part.Tier != keys.D1 { // Windows of a day only repeat another part.
 			db.lostParts = append(db.lostParts, db.newLostPart(m))
 		}
-		db.maintenance.nextSeq = max(db.maintenance.nextSeq, bad.Part.Seq+1) // A restore of its day must not reuse its keys.
+		db.parts.nextSeq = max(db.parts.nextSeq, bad.Part.Seq+1) // A restore of its day must not reuse its keys.
 		db.quarantinePart(db.newPart(m))
 		db.damaged(m, err)
 	}
@@ -73,7 +75,7 @@ func (db *DB) SetAside(name string) error {
 	defer db.maintenance.Unlock()
 	for _, p := range db.parts.snapshot() {
 		if p.Meta().Part.String() == name {
-			db.abandonReaderOf(p)
+			db.rewriter.abandonReaderOf(p)
 			end := db.beginRewrite(p.span())
 			db.quarantinePart(p)
 			db.parts.replace([]*part{p})
@@ -97,10 +99,39 @@ func (db *DB) DropAside(ctx context.Context, name string) error {
 	if p == nil {
 		return nil
 	}
-	if err := db.settleLog(ctx, []*part{p}); err != nil {
+	if err := db.checkpointer.settleLog(ctx, []*part{p}); err != nil {
 		db.quarantinePart(p)
 		return fmt.Errorf("drop damaged part %s: %w", name, err)
 	}
 	db.supersede([]*part{p})
-	return db.dropGone(ctx)
+	return db.obsolete.dropAll(ctx)
+}
+
+func (db *DB) newLostPart(m block.Meta) integrity.LostPart {
+	return integrity.LostPart{
+		Name: m.Part.String(), Span: series.Span{Mint: m.MinT, Maxt: m.MaxT},
+		Acknowledgement: db.path(fmt.Sprintf("acknowledged-%s-%d-%d", m.Part.Tier, m.Part.Start, m.Part.Seq)),
+	}
+}
+
+// LostParts returns the parts that Open could not read, unless they have expired or their loss is acknowledged. A caller that can
+// repair them uses Events.Damaged instead.
+func (db *DB) LostParts() (lost []integrity.LostPart) {
+	for _, p := range db.lostParts {
+		if p.Span.Maxt < db.KeptFrom(time.Now()) {
+			continue
+		}
+		if _, err := db.opts.FS.Stat(p.Acknowledgement); err != nil {
+			lost = append(lost, p)
+		}
+	}
+	return lost
+}
+
+// AcknowledgeLostParts ends the reports of LostParts, also after a restart.
+func (db *DB) AcknowledgeLostParts() (err error) {
+	for _, p := range db.LostParts() {
+		err = errors.Join(err, writeSideFile(db.opts.FS, p.Acknowledgement, 0))
+	}
+	return err
 }
