@@ -152,6 +152,8 @@ func refusal(from, to string) string {
 		return "only the command starts a node"
 	case within(from)("storage/base") && !within(to)("storage/base"):
 		return "storage/base knows nothing of time series"
+	case within(from)("cmd/barograph/web") && within(to)("cmd/barograph/config"):
+		return "config imports web, and gives it its options"
 	case other == folder:
 	case from == "bench" && to == "storage": // It writes data directories for the nodes that it starts.
 	case !slices.Contains(layers[folder], other):
@@ -194,6 +196,7 @@ func TestImportRules(t *testing.T) {
 		{"cluster/feed", "ingest/standby/wire"},
 		{"cluster/backup/archive", "ingest/standby"},
 		{"cmd/barograph/problems", "cmd/barograph/node"},
+		{"cmd/barograph/web/server", "cmd/barograph/config"},
 	} {
 		require.NotEmpty(t, refusal(edge[0], edge[1]), edge)
 	}

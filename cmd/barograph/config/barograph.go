@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cmd/barograph/web/access"
+	"github.com/barograph-db/barograph/cmd/barograph/web/server"
 	"github.com/barograph-db/barograph/ingest/dedup"
 	"github.com/barograph-db/barograph/ingest/limit"
 	"github.com/barograph-db/barograph/ingest/push"
@@ -291,6 +292,17 @@ type Web struct {
 	IdleTimeout Duration `yaml:"idle_timeout"`
 	// DrainTimeout bounds the time that requests get to end in when the node stops; default 10s.
 	DrainTimeout Duration `yaml:"drain_timeout"`
+}
+
+// Limits returns the settings as package server takes them.
+func (w Web) Limits() server.Limits {
+	return server.Limits{
+		MaxConnections: w.MaxConnections,
+		HeaderTimeout:  time.Duration(w.HeaderTimeout),
+		BodyTimeout:    time.Duration(w.BodyTimeout),
+		IdleTimeout:    time.Duration(w.IdleTimeout),
+		DrainTimeout:   time.Duration(w.DrainTimeout),
+	}
 }
 
 // ensureDefaults replaces the zero values that the node itself acts upon. scrapeInterval is the one that the file sets, or 0.

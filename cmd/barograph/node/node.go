@@ -344,7 +344,7 @@ func (n *Node) instance() string {
 
 // newServer returns a server with the node's web configuration.
 func (n *Node) newServer(listeners []net.Listener, h http.Handler, grpc bool) *server.Server {
-	opts := server.Options{GRPC: grpc, Drain: n.drain, Web: n.options.Web, WebConfig: n.web, Heads: n.heads, Metrics: n.metrics.http, Logger: n.logger}
-	opts.Web.MaxConnections = n.maxConnections
+	opts := server.Options{GRPC: grpc, Drain: n.drain, Limits: n.options.Web.Limits(), WebConfig: n.web, Heads: n.heads, Metrics: n.metrics.http, Logger: n.logger}
+	opts.Limits.MaxConnections = n.maxConnections
 	return server.New(listeners, n.shedConnections(h), opts)
 }

@@ -10,7 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/web/webconfig"
 )
 
@@ -24,10 +23,21 @@ const (
 	streamWindowBytes = 256 << 10
 )
 
+// Limits bound the connections of a Server and the time of their requests.
+type Limits struct {
+	// MaxConnections is the most open connections of all listeners together.
+	MaxConnections int
+	// HeaderTimeout and BodyTimeout limit the time to read these parts of a request.
+	HeaderTimeout, BodyTimeout time.Duration
+	// IdleTimeout closes a connection between two requests.
+	IdleTimeout time.Duration
+	// DrainTimeout is the time that requests get to finish during Shutdown, unless Options.Drain is set.
+	DrainTimeout time.Duration
+}
+
 // Options of a Server. All but WebConfig, WebConfigFile, GRPC and Drain are required.
 type Options struct {
-	// Web has the timeouts and the limit of connections.
-	Web config.Web
+	Limits Limits
 	// WebConfig has the TLS settings and users that the servers of a node share.
 	WebConfig *webconfig.Store
 	// WebConfigFile is the file that a Server without WebConfig follows by itself; empty means neither TLS nor users.
@@ -36,7 +46,7 @@ type Options struct {
 	Heads *Budget
 	// GRPC allows HTTP/2 without TLS.
 	GRPC bool
-	// Drain is shared with the other stages of a stop. By default, the server has Web.DrainTimeout to itself.
+	// Drain is shared with the other stages of a stop. By default, the server has Limits.DrainTimeout to itself.
 	Drain   *Drain
 	Metrics *Metrics
 	Logger  *slog.Logger
@@ -56,14 +66,14 @@ type Server struct {
 // New returns a Server for h. Each listener has its own http.Server, since the exporter-toolkit wraps a server's
 // handler when it begins to serve.
 func New(listeners []net.Listener, h http.Handler, opts Options) *Server {
-	w := opts.Web
+	limits := opts.Limits
 	s := &Server{webConfig: opts.WebConfig, webFile: opts.WebConfigFile, drain: opts.Drain, logger: opts.Logger}
 	if s.drain == nil {
-		s.drain = NewDrain(time.Duration(w.DrainTimeout))
+		s.drain = NewDrain(limits.DrainTimeout)
 	}
-	s.heads = headListener{budget: opts.Heads, headerTimeout: time.Duration(w.HeaderTimeout), bodyTimeout: time.Duration(w.BodyTimeout)}
+	s.heads = headListener{budget: opts.Heads, headerTimeout: limits.HeaderTimeout, bodyTimeout: limits.BodyTimeout}
 	h = secure(holdHeads(h))
-	limit := newConnLimit(w.MaxConnections, opts.Metrics)
+	limit := newConnLimit(limits.MaxConnections, opts.Metrics)
 
 	// A connection's window has room for those of all its streams. Otherwise the bodies that wait for memory would fill it, and
 	// block the one that has the memory.
@@ -87,12 +97,12 @@ func New(listeners []net.Listener, h http.Handler, opts Options) *Server {
 			HTTP2:             http2,
 			ConnContext:       withConn,
 			ConnState:         followState,
-			ReadHeaderTimeout: time.Duration(w.HeaderTimeout),
-			IdleTimeout:       time.Duration(w.IdleTimeout),
+			ReadHeaderTimeout: limits.HeaderTimeout,
+			IdleTimeout:       limits.IdleTimeout,
 			MaxHeaderBytes:    maxHeadBytes,
 			// Handlers that read a body set their own deadline. This one is for all other responses, including the toolkit's 401:
 			// the server reads the rest of a body before it sends them. It ends with the body.
-			ReadTimeout: time.Duration(w.HeaderTimeout + w.BodyTimeout),
+			ReadTimeout: limits.HeaderTimeout + limits.BodyTimeout,
 		})
 	}
 	return s

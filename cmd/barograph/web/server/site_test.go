@@ -15,7 +15,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/simnet"
-	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
 
@@ -57,8 +56,8 @@ func newSite(t *testing.T, http2 bool, h http.HandlerFunc) *site {
 			http.Error(w, refusal.Text, statusOf(refusal.Cause))
 		}
 	})
-	web := config.Web{MaxConnections: 16384, HeaderTimeout: config.Duration(headerTimeout), BodyTimeout: config.Duration(bodyTimeout)}
-	server := New([]net.Listener{l}, routes, Options{Web: web, Heads: s.heads, Metrics: metrics, Logger: slog.New(slog.DiscardHandler)})
+	limits := Limits{MaxConnections: 16384, HeaderTimeout: headerTimeout, BodyTimeout: bodyTimeout}
+	server := New([]net.Listener{l}, routes, Options{Limits: limits, Heads: s.heads, Metrics: metrics, Logger: slog.New(slog.DiscardHandler)})
 	server.servers[0].Protocols = new(http.Protocols)
 	server.servers[0].Protocols.SetHTTP1(true)
 	server.servers[0].Protocols.SetUnencryptedHTTP2(true)
