@@ -20,7 +20,7 @@ import (
 	"github.com/alecthomas/units"
 
 	"github.com/barograph-db/barograph/cluster"
-	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
+	"github.com/barograph-db/barograph/cmd/barograph/cli/apiclient"
 	"github.com/barograph-db/barograph/cmd/barograph/problems"
 	"github.com/barograph-db/barograph/storage/base/envelope"
 	"github.com/barograph-db/barograph/storage/base/httpretry"

@@ -11,7 +11,7 @@ import (
 
 	"github.com/prometheus/prometheus/prompb"
 
-	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
+	"github.com/barograph-db/barograph/cmd/barograph/cli/apiclient"
 	"github.com/barograph-db/barograph/cmd/barograph/migrate/backfill"
 	"github.com/barograph-db/barograph/cmd/barograph/migrate/compare"
 	"github.com/barograph-db/barograph/cmd/barograph/migrate/export"

@@ -6,7 +6,7 @@ import (
 
 	"github.com/prometheus/prometheus/prompb"
 
-	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
+	"github.com/barograph-db/barograph/cmd/barograph/cli/apiclient"
 	"github.com/barograph-db/barograph/ruler/rules"
 	"github.com/barograph-db/barograph/storage/base/httpretry"
 )

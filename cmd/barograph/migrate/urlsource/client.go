@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
+	"github.com/barograph-db/barograph/cmd/barograph/cli/apiclient"
 	"github.com/barograph-db/barograph/storage/base/backoff"
 	"github.com/barograph-db/barograph/storage/base/excerpt"
 	"github.com/barograph-db/barograph/storage/base/httpretry"

@@ -11,7 +11,7 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
-	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
+	"github.com/barograph-db/barograph/cmd/barograph/cli/apiclient"
 	"github.com/barograph-db/barograph/cmd/barograph/migrate/exportapi"
 	"github.com/barograph-db/barograph/cmd/barograph/migrate/promdata"
 	"github.com/barograph-db/barograph/cmd/barograph/migrate/victoria"
