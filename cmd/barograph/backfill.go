@@ -11,6 +11,7 @@ import (
 	"github.com/alecthomas/kingpin/v2"
 	"github.com/prometheus/prometheus/prompb"
 
+	"github.com/barograph-db/barograph/cmd/barograph/cli"
 	"github.com/barograph-db/barograph/cmd/barograph/migrate/backfill"
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/ruler/rules"
@@ -18,7 +19,7 @@ import (
 
 // backfiller is the command rules backfill.
 type backfiller struct {
-	target
+	cli.Target
 	start, end   string
 	step         string
 	namespace    string
@@ -34,7 +35,7 @@ type backfiller struct {
 func rulesBackfillCommand(parent *kingpin.CmdClause) command {
 	clause := parent.Command("backfill", "Evaluate recording rules over a past time range and store the results.")
 	b := &backfiller{}
-	b.register(clause)
+	b.Register(clause)
 	clause.Flag("start", "Start time, in RFC 3339, as a Unix timestamp, or like -1h.").Required().PlaceHolder("TIME").StringVar(&b.start)
 	clause.Flag("end", "End time, exclusive. Default: now.").PlaceHolder("TIME").StringVar(&b.end)
 	clause.Flag("step", "Evaluation interval for all groups. Default: the interval of each group.").PlaceHolder("DURATION").StringVar(&b.step)
@@ -49,29 +50,29 @@ func rulesBackfillCommand(parent *kingpin.CmdClause) command {
 	return command{clause: clause, run: b.run}
 }
 
-func (b *backfiller) run(s streams) error {
-	defer b.remindOfOtherSite(s)
+func (b *backfiller) run(s cli.Streams) error {
+	defer b.RemindOfOtherSite(s)
 	from, to, err := b.bounds(time.Now())
 	if err != nil {
 		return err
 	}
 	var step time.Duration
 	if b.step != "" {
-		if step, err = parseStep(b.step); err != nil {
+		if step, err = cli.ParseStep(b.step); err != nil {
 			return err
 		}
 	}
 
-	if b.node, err = newRulesNode(&b.target); err != nil {
+	if b.node, err = newRulesNode(&b.Target); err != nil {
 		return err
 	}
-	b.node.retrying = warnOfRetries(s.err)
+	b.node.retrying = cli.WarnOfRetries(s.Err)
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
 
 	config, err := b.node.config(ctx)
-	if isDenied(err) {
-		fmt.Fprintln(s.err, "barograph: note: this user may not read the server's configuration, so groups that do not set "+
+	if cli.IsDenied(err) {
+		fmt.Fprintln(s.Err, "barograph: note: this user may not read the server's configuration, so groups that do not set "+
 			"interval and query_offset get the defaults, 1m and 0s")
 	} else if err != nil {
 		return err
@@ -81,50 +82,49 @@ func (b *backfiller) run(s streams) error {
 		return err
 	}
 
-	bar := &progress{start: time.Now(), text: func(n int64) string { return fmt.Sprint(n, " evaluations") }}
+	bar := cli.NewProgress(0, cli.InUnits("evaluations"))
 	job := backfill.New(backfill.Options{
 		Client: b.node.client, Groups: groups, From: from, To: to, Window: b.window, AllowMissing: b.allowMissing,
 		Retries: b.node.budget(""), Write: b.write,
-		Progress: func(evaluations int64) { bar.sent.Add(evaluations) },
-		Warn:     func(text string) { fmt.Fprintln(s.err, "warning:", escape(text)) },
-		Note:     func(text string) { fmt.Fprintln(aboveBar{s.err}, "barograph: note:", escape(text)) },
+		Progress: bar.Add,
+		Warn:     func(text string) { fmt.Fprintln(s.Err, "warning:", cli.Escape(text)) },
+		Note:     func(text string) { fmt.Fprintln(cli.AboveBar(s.Err), "barograph: note:", cli.Escape(text)) },
 	})
 	if b.store, err = openResultStore(ctx, s, b.node, config, from); err != nil {
 		return err
 	}
 	defer b.store.close()
 
-	bar.total = job.Evaluations()
-	endBar := bar.show(s.err)
+	bar.Total = job.Evaluations()
+	endBar := bar.Show(s.Err)
 	reached, err := job.Run(ctx)
 	endBar()
 
 	result := b.store.result()
 	stored := b.store.accepted - result.LeftOut()
-	fmt.Fprintf(s.out, "wrote %d samples of %d evaluations in %s\n", stored, bar.sent.Load(), time.Since(bar.start).Round(time.Millisecond))
+	fmt.Fprintf(s.Out, "wrote %d samples of %d evaluations in %s\n", stored, bar.Done.Load(), bar.Elapsed())
 	if b.store.expired > 0 {
-		fmt.Fprintf(s.out, "skipped %s that the server's retention rules do not keep\n", counted(b.store.expired, "sample"))
+		fmt.Fprintf(s.Out, "skipped %s that the server's retention rules do not keep\n", cli.Counted(b.store.expired, "sample"))
 	}
 	if covered := job.Coverage(); !covered.Complete() {
-		fmt.Fprintf(s.out, "the server lacked samples, so some results may be wrong or missing (%s)\n", causesText(covered))
+		fmt.Fprintf(s.Out, "the server lacked samples, so some results may be wrong or missing (%s)\n", cli.CausesText(covered))
 	}
 	return errors.Join(reportLeftOut(s, "backfill", result, b.allowMissing), b.reportLeftovers(s, job.Leftovers()), b.outcome(ctx, reached, err))
 }
 
 // reportLeftovers fails the command if the server keeps results that the rules do not yield, unless the user allows that.
-func (b *backfiller) reportLeftovers(s streams, l backfill.Leftovers) error {
+func (b *backfiller) reportLeftovers(s cli.Streams, l backfill.Leftovers) error {
 	if l.Samples == 0 {
 		return nil
 	}
 
-	format := func(t int64) string { return time.UnixMilli(t).UTC().Format(time.RFC3339Nano) }
-	text := fmt.Sprintf("the server keeps %s that these rules do not yield, for example of %s", counted(l.Samples, "earlier result"), escape(l.Metric))
+	text := fmt.Sprintf("the server keeps %s that these rules do not yield, for example of %s", cli.Counted(l.Samples, "earlier result"), cli.Escape(l.Metric))
 	if b.allowMissing {
-		fmt.Fprintln(s.err, "warning:", text)
+		fmt.Fprintln(s.Err, "warning:", text)
 		return nil
 	}
 	return fmt.Errorf("backfill: %s. To remove them, POST /api/v1/admin/tsdb/delete_series?match[]=SELECTOR&start=%s&end=%s, with a selector of "+
-		"the rules' series, and run this command again. Add --allow-missing to keep them", text, format(l.Mint), format(l.Maxt))
+		"the rules' series, and run this command again. Add --allow-missing to keep them", text, cli.ExactTime(l.Mint), cli.ExactTime(l.Maxt))
 }
 
 // outcome returns the error of a backfill that has ended with err, and whose results are stored up to the time reached.
@@ -136,7 +136,7 @@ func (b *backfiller) outcome(ctx context.Context, reached int64, err error) erro
 		if ctx.Err() != nil {
 			err = errors.New("interrupted")
 		}
-		return fmt.Errorf("backfill: %w; continue with --start=%s", err, time.UnixMilli(reached).UTC().Format(time.RFC3339Nano))
+		return fmt.Errorf("backfill: %w; continue with --start=%s", err, cli.ExactTime(reached))
 	}
 	if err := b.store.client.CheckSizeLimit(ctx); err != nil {
 		return fmt.Errorf("backfill: %w", err)
@@ -149,11 +149,11 @@ func (b *backfiller) outcome(ctx context.Context, reached int64, err error) erro
 
 // bounds returns the first time and the end, in milliseconds since 1970.
 func (b *backfiller) bounds(now time.Time) (from, to int64, err error) {
-	start, err := parseTime("start", b.start, now)
+	start, err := cli.ParseTime("start", b.start, now)
 	if err != nil {
 		return 0, 0, err
 	}
-	end, err := parseTime("end", b.end, now)
+	end, err := cli.ParseTime("end", b.end, now)
 	if err != nil {
 		return 0, 0, err
 	}
@@ -168,7 +168,7 @@ func (b *backfiller) bounds(now time.Time) (from, to int64, err error) {
 
 // groups reads the rule files as the server would. config is nil if the user may not read it. A step
 // other than 0 replaces the interval of all groups.
-func (b *backfiller) groups(s streams, config *serverConfig, step time.Duration) (out []*rules.Group, err error) {
+func (b *backfiller) groups(s cli.Streams, config *serverConfig, step time.Duration) (out []*rules.Group, err error) {
 	// The server checks the features itself.
 	o := rules.Options{Parser: querier.NewParser(querier.Features()), Interval: time.Minute}
 	if config != nil {
@@ -180,10 +180,10 @@ func (b *backfiller) groups(s streams, config *serverConfig, step time.Duration)
 		if namespace == "" {
 			namespace = path
 		}
-		groups, err := readRuleFile(path, namespace, o)
+		groups, err := cli.ReadRuleFile(path, namespace, o)
 		if err != nil {
-			printErrors(s, err)
-			return nil, errSilent
+			cli.PrintErrors(s, err)
+			return nil, cli.ErrSilent
 		}
 		for _, g := range groups {
 			g.Owner = b.owner
@@ -192,7 +192,7 @@ func (b *backfiller) groups(s streams, config *serverConfig, step time.Duration)
 			}
 			for i := range g.Rules {
 				if r := &g.Rules[i]; r.Kind == rules.Alerting {
-					fmt.Fprintf(s.err, "barograph: note: %s: skipping the alerting rule %s\n", path, escape(r.Name))
+					fmt.Fprintf(s.Err, "barograph: note: %s: skipping the alerting rule %s\n", path, cli.Escape(r.Name))
 				}
 			}
 			out = append(out, g)

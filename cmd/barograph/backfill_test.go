@@ -19,6 +19,7 @@ import (
 	"github.com/prometheus/prometheus/prompb"
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cmd/barograph/cli"
 	"github.com/barograph-db/barograph/ruler/rules"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
@@ -92,7 +93,7 @@ func TestBackfill(t *testing.T) {
 	require.Equal(t, "barograph: note: "+path+": skipping the alerting rule TooMuch\n", errOut)
 	require.Regexp(t, regexp.MustCompile(`^wrote \d+ samples of 396 evaluations in `), out)
 
-	groups, err := readRuleFile(path, "site", rules.Options{Interval: 5 * time.Minute, QueryOffset: time.Minute})
+	groups, err := cli.ReadRuleFile(path, "site", rules.Options{Interval: 5 * time.Minute, QueryOffset: time.Minute})
 	require.NoError(t, err)
 	held := func(g *rules.Group, selector, want string) {
 		t.Helper()
@@ -217,7 +218,7 @@ func TestTryAgain(t *testing.T) {
 		}
 	}))
 	defer server.Close()
-	n, err := newRulesNode(&target{url: server.URL})
+	n, err := newRulesNode(&cli.Target{URL: server.URL})
 	require.NoError(t, err)
 	n.retries.Delays.Initial = time.Millisecond
 	retries := 0

@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/prompb"
 
+	"github.com/barograph-db/barograph/cmd/barograph/cli"
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/bulk"
 	"github.com/barograph-db/barograph/storage/chunk"
@@ -36,7 +37,7 @@ type resultStore struct {
 }
 
 // openResultStore returns the store for results from a time on, which must be closed. config is nil if the user may not read it.
-func openResultStore(ctx context.Context, s streams, node *rulesNode, config *serverConfig, from int64) (*resultStore, error) {
+func openResultStore(ctx context.Context, s cli.Streams, node *rulesNode, config *serverConfig, from int64) (*resultStore, error) {
 	client := bulk.NewClient(node.client.URL, node.client.HTTP)
 	store := &resultStore{node: node, client: client}
 
@@ -50,15 +51,15 @@ func openResultStore(ctx context.Context, s streams, node *rulesNode, config *se
 		return nil, fmt.Errorf("backfill: %w", err)
 	case !needsChunks(target, config, time.Since(time.UnixMilli(from))):
 		if target.ChecksReceived {
-			store.chunks = client.NewSender(ctx, bulk.SenderOptions{Retrying: warnOfRetries(s.err), Received: true})
+			store.chunks = client.NewSender(ctx, bulk.SenderOptions{Retrying: cli.WarnOfRetries(s.Err), Received: true})
 		}
 		return store, nil
 	}
 
 	if !target.TextAsChunks && (config == nil || len(config.RemoteWrite) > 0) {
-		fmt.Fprintln(s.err, "barograph: note: the results are sent as chunks, which the server does not forward by remote write")
+		fmt.Fprintln(s.Err, "barograph: note: the results are sent as chunks, which the server does not forward by remote write")
 	}
-	store.chunks, store.onlyChunks = client.NewSender(ctx, bulk.SenderOptions{Retrying: warnOfRetries(s.err)}), true
+	store.chunks, store.onlyChunks = client.NewSender(ctx, bulk.SenderOptions{Retrying: cli.WarnOfRetries(s.Err)}), true
 	return store, nil
 }
 
@@ -98,7 +99,7 @@ func (r *resultStore) write(ctx context.Context, all []prompb.TimeSeries) error 
 	// The configuration may have been reloaded, or another node may have another one.
 	if dropped := r.node.droppedSamples.Load(); dropped > 0 {
 		r.accepted -= dropped
-		return fmt.Errorf("the server's receive_relabel_configs dropped %s, although it had no such rules when the backfill began", counted(dropped, "sample"))
+		return fmt.Errorf("the server's receive_relabel_configs dropped %s, although it had no such rules when the backfill began", cli.Counted(dropped, "sample"))
 	}
 	if r.chunks == nil {
 		return nil
@@ -137,7 +138,7 @@ func (r *resultStore) writeChunks(all []prompb.TimeSeries) error {
 			r.expired = rejected.Samples
 			continue
 		}
-		errs = append(errs, fmt.Errorf("the server rejected %s: %s: %s: %s", counted(rejected.Samples, "sample"), rejected.ID, rejected.Message, rejected.First))
+		errs = append(errs, fmt.Errorf("the server rejected %s: %s: %s: %s", cli.Counted(rejected.Samples, "sample"), rejected.ID, rejected.Message, rejected.First))
 	}
 	return errors.Join(errs...)
 }

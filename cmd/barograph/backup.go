@@ -7,13 +7,12 @@ import (
 	"io"
 	"math"
 	"slices"
-	"text/tabwriter"
-	"time"
 
 	"github.com/alecthomas/kingpin/v2"
 
 	"github.com/barograph-db/barograph/cluster/backup/archive"
 	"github.com/barograph-db/barograph/cluster/backup/restore"
+	"github.com/barograph-db/barograph/cmd/barograph/cli"
 	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -35,10 +34,10 @@ func backupListCommand(group *kingpin.CmdClause) command {
 	c.register(clause, "The default is all clusters.")
 	clause.Flag("all", fmt.Sprintf("List all backups and deletions, not only the newest %d. The JSON output always has all.", maxListed)).BoolVar(&c.all)
 	clause.Flag("format", "Output format: table or json.").Default("table").EnumVar(&c.format, "table", "json")
-	return command{clause: clause, run: interruptible(c.run, "interrupted")}
+	return command{clause: clause, run: cli.Interruptible(c.run, "interrupted")}
 }
 
-func (c *backupList) run(ctx context.Context, s streams) error {
+func (c *backupList) run(ctx context.Context, s cli.Streams) error {
 	store, err := c.open(ctx, s)
 	if err != nil {
 		return err
@@ -53,7 +52,7 @@ func (c *backupList) run(ctx context.Context, s streams) error {
 		n = math.MaxInt
 	}
 	var listed []clusterJSON
-	clusters, failed := eachBranch(s.err, clusters)
+	clusters, failed := eachBranch(s.Err, clusters)
 	for i, cluster := range clusters {
 		history, err := cluster.History(ctx, n)
 		if err != nil {
@@ -61,11 +60,11 @@ func (c *backupList) run(ctx context.Context, s streams) error {
 		}
 		var deletions []restore.Deletion
 		if newest, err := cluster.Open(ctx, math.MaxInt64); err != nil {
-			failed = errSilent
-			fmt.Fprintf(s.err, "barograph: %s: %s\n", clusterText(cluster), escape(err.Error()))
+			failed = cli.ErrSilent
+			fmt.Fprintf(s.Err, "barograph: %s: %s\n", clusterText(cluster), cli.Escape(err.Error()))
 		} else {
 			deletions = newest.Deletions
-			printLosses(s.err, newest.Losses)
+			printLosses(s.Err, newest.Losses)
 		}
 		successor := cluster.Successor(store.clusters)
 		if c.format == "json" {
@@ -77,23 +76,23 @@ func (c *backupList) run(ctx context.Context, s streams) error {
 			continue
 		}
 		if i > 0 {
-			fmt.Fprintln(s.out)
+			fmt.Fprintln(s.Out)
 		}
-		if err := printHistory(s.out, cluster, history); err != nil {
+		if err := printHistory(s.Out, cluster, history); err != nil {
 			return err
 		}
 		if successor != nil {
-			fmt.Fprintf(s.out, "\nThis is a predecessor of the %s, which has newer backups. Nothing prunes these while it is not the primary.\n", clusterText(successor))
-			fmt.Fprintf(s.out, "Keep them until that one has a complete backup. If you then remove the directory %s from %s,\n", escape(cluster.ID), store.location)
-			fmt.Fprintln(s.out, "this cluster needs `barograph backup now --start-over` when it becomes the primary again.")
+			fmt.Fprintf(s.Out, "\nThis is a predecessor of the %s, which has newer backups. Nothing prunes these while it is not the primary.\n", clusterText(successor))
+			fmt.Fprintf(s.Out, "Keep them until that one has a complete backup. If you then remove the directory %s from %s,\n", cli.Escape(cluster.ID), store.location)
+			fmt.Fprintln(s.Out, "this cluster needs `barograph backup now --start-over` when it becomes the primary again.")
 		}
 		if len(deletions) > 0 {
-			fmt.Fprintln(s.out, "\nDeletions:")
-			printDeletions(s.out, deletions, n, store.clusterFlag(cluster))
+			fmt.Fprintln(s.Out, "\nDeletions:")
+			printDeletions(s.Out, deletions, n, store.clusterFlag(cluster))
 		}
 	}
 	if c.format == "json" {
-		return errors.Join(printJSON(s.out, map[string]any{"clusters": listed}), failed)
+		return errors.Join(cli.PrintJSON(s.Out, map[string]any{"clusters": listed}), failed)
 	}
 	return failed
 }
@@ -105,7 +104,7 @@ func eachBranch(w io.Writer, clusters []*restore.Cluster) (all []*restore.Cluste
 			all = append(all, c)
 			continue
 		}
-		failed = errSilent
+		failed = cli.ErrSilent
 		fmt.Fprintf(w, "barograph: %s: %s\n", clusterText(c), archive.ErrForked)
 		for _, b := range c.Branches {
 			all = append(all, c.On(b))
@@ -121,12 +120,12 @@ func printLosses(w io.Writer, losses []restore.Loss) {
 }
 
 func printHistory(w io.Writer, c *restore.Cluster, history []restore.Summary) error {
-	fmt.Fprintf(w, "The %s has %s since %s.", clusterText(c), counted(len(c.Entries), "backup"), backupTime(c.Entries[0].Time))
+	fmt.Fprintf(w, "The %s has %s since %s.", clusterText(c), cli.Counted(len(c.Entries), "backup"), backupTime(c.Entries[0].Time))
 	if len(history) < len(c.Entries) {
 		fmt.Fprint(w, " These are the newest; --all lists all.")
 	}
 	fmt.Fprint(w, "\n\n")
-	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	tw := cli.AlignColumns(w)
 	fmt.Fprintln(tw, "TIME\tSTATE\tOLDEST SAMPLE\tNEWEST SAMPLE\tSAMPLES\tSIZE")
 	for _, h := range history {
 		state, oldest, newest := "incomplete", "-", "-"
@@ -144,7 +143,7 @@ func printHistory(w io.Writer, c *restore.Cluster, history []restore.Summary) er
 		if h.Samples > 0 {
 			oldest, newest = secondText(h.Span.Mint), secondText(h.Span.Maxt)
 		}
-		fmt.Fprintf(tw, "%s\t%s\t%s\t%s\t%d\t%s\n", backupTime(h.Time), state, oldest, newest, h.Samples, size10(h.Bytes))
+		fmt.Fprintf(tw, "%s\t%s\t%s\t%s\t%d\t%s\n", backupTime(h.Time), state, oldest, newest, h.Samples, cli.SizeText(h.Bytes))
 	}
 	return tw.Flush()
 }
@@ -241,10 +240,10 @@ func backupCheckCommand(group *kingpin.CmdClause) command {
 	c.register(clause, "The default is all clusters.")
 	c.registerAsOf(clause)
 	clause.Flag("all", "Download and verify the objects of all backups.").BoolVar(&c.all)
-	return command{clause: clause, run: interruptible(c.run, "interrupted")}
+	return command{clause: clause, run: cli.Interruptible(c.run, "interrupted")}
 }
 
-func (c *backupCheck) run(ctx context.Context, s streams) error {
+func (c *backupCheck) run(ctx context.Context, s cli.Streams) error {
 	asOf, err := c.asOfTime()
 	if err != nil {
 		return err
@@ -258,60 +257,60 @@ func (c *backupCheck) run(ctx context.Context, s streams) error {
 	if err != nil {
 		return err
 	}
-	defer limitMemory(clientMemoryLimit)()
-	clusters, failed := eachBranch(s.err, clusters)
+	defer cli.LimitMemory(cli.MemoryLimit)()
+	clusters, failed := eachBranch(s.Err, clusters)
 	for _, cluster := range clusters {
 		if err := c.check(ctx, s, cluster, asOf); ctx.Err() != nil {
 			return err
 		} else if err != nil {
-			failed = errSilent
-			fmt.Fprintf(s.err, "barograph: %s: %s\n", clusterText(cluster), escape(err.Error()))
+			failed = cli.ErrSilent
+			fmt.Fprintf(s.Err, "barograph: %s: %s\n", clusterText(cluster), cli.Escape(err.Error()))
 		}
 	}
 	return failed
 }
 
-func (c *backupCheck) check(ctx context.Context, s streams, cluster *restore.Cluster, asOf pointInTime) error {
+func (c *backupCheck) check(ctx context.Context, s cli.Streams, cluster *restore.Cluster, asOf pointInTime) error {
 	b, err := openBackup(ctx, cluster, asOf)
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(s.out, "Checking the backup of %s from %s.\n", clusterText(cluster), backupTime(b.Manifest.Time))
-	everComplete := printIncomplete(s.err, b.Manifest)
-	printRecordedLosses(s.err, b.Manifest.Coverage)
+	fmt.Fprintf(s.Out, "Checking the backup of %s from %s.\n", clusterText(cluster), backupTime(b.Manifest.Time))
+	everComplete := printIncomplete(s.Err, b.Manifest)
+	printRecordedLosses(s.Err, b.Manifest.Coverage)
 	check, err := b.NewCheck(ctx, c.all)
 	if err != nil {
 		return err
 	}
-	p := &progress{total: check.ReadBytes, start: time.Now()}
-	endBar := p.show(s.err)
-	found, err := check.Run(ctx, func(bytes int64) { p.sent.Add(bytes) })
+	p := cli.NewProgress(check.ReadBytes, cli.SizeText)
+	endBar := p.Show(s.Err)
+	found, err := check.Run(ctx, p.Add)
 	endBar()
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(s.out, "Read %s (%s), and looked for all %s of %s.\n", counted(check.Reads, "data object"), size10(check.ReadBytes),
-		counted(check.Objects, "object"), counted(check.Backups, "backup"))
+	fmt.Fprintf(s.Out, "Read %s (%s), and looked for all %s of %s.\n", cli.Counted(check.Reads, "data object"), cli.SizeText(check.ReadBytes),
+		cli.Counted(check.Objects, "object"), cli.Counted(check.Backups, "backup"))
 	needed := 0
 	for _, d := range found {
 		users := "The backup from " + backupTime(d.Backups[0]) + " needs it."
 		if n := len(d.Backups); n > 1 {
-			users = fmt.Sprintf("%s from %s to %s need it.", counted(n, "backup"), backupTime(d.Backups[0]), backupTime(d.Backups[n-1]))
+			users = fmt.Sprintf("%s from %s to %s need it.", cli.Counted(n, "backup"), backupTime(d.Backups[0]), backupTime(d.Backups[n-1]))
 		}
-		fmt.Fprintf(s.err, "%s\n  %s\n", lossText(d.Loss), users)
+		fmt.Fprintf(s.Err, "%s\n  %s\n", lossText(d.Loss), users)
 		if slices.Contains(d.Backups, b.Manifest.Time) {
 			needed++
 		}
 	}
 	switch {
 	case len(found) > 0:
-		return fmt.Errorf("found %s; the backup from %s needs %d of them", counted(len(found), "bad object"), backupTime(b.Manifest.Time), needed)
+		return fmt.Errorf("found %s; the backup from %s needs %d of them", cli.Counted(len(found), "bad object"), backupTime(b.Manifest.Time), needed)
 	case !everComplete:
 		return errors.New("all objects are intact, but no backup was ever complete")
 	case !b.Manifest.Coverage.Complete():
-		_, err = fmt.Fprintln(s.out, "All objects are intact.")
+		_, err = fmt.Fprintln(s.Out, "All objects are intact.")
 		return errors.Join(err, recordedLossError(b.Manifest.Coverage))
 	}
-	_, err = fmt.Fprintln(s.out, "No problems were found.")
+	_, err = fmt.Fprintln(s.Out, "No problems were found.")
 	return err
 }

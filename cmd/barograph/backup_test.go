@@ -20,6 +20,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/backup/bucket"
 	"github.com/barograph-db/barograph/cluster/catalog"
 	"github.com/barograph-db/barograph/cluster/feed"
+	"github.com/barograph-db/barograph/cmd/barograph/cli"
 	"github.com/barograph-db/barograph/storage/bundle"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
@@ -102,7 +103,7 @@ func TestBackupList(t *testing.T) {
 	b.putIncomplete(t, b.newest.Time)
 	code, out, errOut := do("backup", "list", "--from="+dir)
 	require.Zero(t, code, errOut)
-	size := size10(b.objects[0].Size + b.objects[1].Size)
+	size := cli.SizeText(b.objects[0].Size + b.objects[1].Size)
 	require.Equal(t, `The cluster prod\x1b[2J (ab12) has 3 backups since 2026-01-02T12:00:00.000Z.
 
 TIME                      STATE       OLDEST SAMPLE         NEWEST SAMPLE         SAMPLES  SIZE
@@ -183,8 +184,8 @@ func TestBackupNow(t *testing.T) {
 		responses <- text
 	}
 	var out, errs bytes.Buffer
-	c := &clusterClient{url: server.URL}
-	require.NoError(t, c.backUp(t.Context(), streams{out: &out, err: &errs}, url.Values{"start_over": {"true"}}))
+	c := &clusterClient{Target: &cli.Target{URL: server.URL}}
+	require.NoError(t, c.backUp(t.Context(), cli.Streams{Out: &out, Err: &errs}, url.Values{"start_over": {"true"}}))
 	require.Equal(t, "Uploaded 1.0 kB so far; 3 days of samples are left.\nwarning: look\n", errs.String())
 	require.Equal(t, "The backup of cluster ab12 from 2026-01-02T12:01:00.500Z is complete. It uploaded 1.5 kB.\n", out.String())
 

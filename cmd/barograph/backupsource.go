@@ -9,10 +9,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
-	"sync"
-	"text/tabwriter"
 	"time"
 
 	"github.com/alecthomas/kingpin/v2"
@@ -21,6 +18,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/backup/archive"
 	"github.com/barograph-db/barograph/cluster/backup/bucket"
 	"github.com/barograph-db/barograph/cluster/backup/restore"
+	"github.com/barograph-db/barograph/cmd/barograph/cli"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/problems"
 	"github.com/barograph-db/barograph/storage/series"
@@ -95,7 +93,7 @@ type backups struct {
 }
 
 // open opens the bucket, and lists its clusters. The caller closes it.
-func (b *backupSource) open(ctx context.Context, s streams) (*backups, error) {
+func (b *backupSource) open(ctx context.Context, s cli.Streams) (*backups, error) {
 	c, err := b.config()
 	if err != nil {
 		return nil, err
@@ -106,7 +104,7 @@ func (b *backupSource) open(ctx context.Context, s streams) (*backups, error) {
 	} else if err != nil {
 		return nil, fmt.Errorf("the location of the backups: %w", err)
 	}
-	clusters, err := restore.NewSource(store, restore.Options{Retrying: warnOfRetries(s.err), RegexLimits: b.limits}).Clusters(ctx)
+	clusters, err := restore.NewSource(store, restore.Options{Retrying: cli.WarnOfRetries(s.Err), RegexLimits: b.limits}).Clusters(ctx)
 	if err != nil {
 		store.Close()
 		return nil, fmt.Errorf("%s: %w", c, err)
@@ -132,22 +130,6 @@ func onBranch(clusters []*restore.Cluster, id string) (found []*restore.Cluster)
 	return found
 }
 
-// warnOfRetries returns a function that prints an error that is being retried, at most once in 10 seconds.
-func warnOfRetries(w io.Writer) func(error) {
-	var (
-		mu   sync.Mutex
-		last time.Time
-	)
-	return func(err error) {
-		mu.Lock()
-		defer mu.Unlock()
-		if time.Since(last) >= 10*time.Second {
-			last = time.Now()
-			fmt.Fprintf(aboveBar{w}, "warning: %s; retrying\n", escape(err.Error()))
-		}
-	}
-}
-
 // choose returns the clusters that the user means: see restore.Choose. There is at least one.
 func (b *backups) choose(name, target string) ([]*restore.Cluster, error) {
 	some := restore.Choose(b.clusters, name, target)
@@ -165,16 +147,16 @@ func (b *backups) clusterFlag(c *restore.Cluster) string {
 	if len(b.clusters) == 1 {
 		return ""
 	}
-	return "--cluster=" + problems.Quote(escape(c.ID)) + " "
+	return "--cluster=" + problems.Quote(cli.Escape(c.ID)) + " "
 }
 
 // clusterTable lists clusters, without a final line feed.
 func clusterTable(clusters []*restore.Cluster, target string) string {
 	var text strings.Builder
-	tw := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
+	tw := cli.AlignColumns(&text)
 	fmt.Fprint(tw, "  ID\tNAME\tNEWEST BACKUP")
 	for _, c := range clusters {
-		fmt.Fprintf(tw, "\n  %s\t%s\t%s", escape(c.ID), escape(cmp.Or(c.Name, "-")), backupTime(c.Newest()))
+		fmt.Fprintf(tw, "\n  %s\t%s\t%s", cli.Escape(c.ID), cli.Escape(cmp.Or(c.Name, "-")), backupTime(c.Newest()))
 		switch {
 		case c.ID == target:
 			fmt.Fprint(tw, "  (the target)")
@@ -186,15 +168,6 @@ func clusterTable(clusters []*restore.Cluster, target string) string {
 	}
 	_ = tw.Flush() // A strings.Builder does not fail.
 	return text.String()
-}
-
-// parseMillis parses the time in a flag, or returns unset if it is empty.
-func parseMillis(flag, s string, unset int64) (int64, error) {
-	if s == "" {
-		return unset, nil
-	}
-	t, err := parseTime(flag, s, time.Now())
-	return t.UnixMilli(), err
 }
 
 // pointInTime is the value of --as-of.
@@ -214,7 +187,7 @@ func (p pointInTime) last() int64 {
 
 // asOfTime returns the value of --as-of.
 func (b *backupSource) asOfTime() (pointInTime, error) {
-	t, err := parseMillis("as-of", b.asOf, math.MaxInt64)
+	t, err := cli.ParseMillis("as-of", b.asOf, math.MaxInt64)
 	return pointInTime{t, t%1000 == 0 && !strings.ContainsAny(b.asOf, ".,")}, err
 }
 
@@ -244,9 +217,9 @@ func forkError(c *restore.Cluster) error {
 }
 
 func clusterText(c *restore.Cluster) string {
-	text := "cluster " + escape(c.ID)
+	text := "cluster " + cli.Escape(c.ID)
 	if c.Name != "" {
-		text = fmt.Sprintf("cluster %s (%s)", escape(c.Name), escape(c.ID))
+		text = fmt.Sprintf("cluster %s (%s)", cli.Escape(c.Name), cli.Escape(c.ID))
 	}
 	if c.Branch != "" {
 		return "branch " + c.Branch + " of " + text
@@ -278,18 +251,6 @@ func spanText(s series.Span) string {
 	return "of all times"
 }
 
-// counted returns a number with its noun: "1 sample", "12,000 samples".
-func counted[N int | int64](n N, noun string) string {
-	digits := strconv.FormatInt(int64(n), 10)
-	for i := len(digits) - 3; i > 0 && n > 0; i -= 3 {
-		digits = digits[:i] + "," + digits[i:]
-	}
-	if n != 1 && !strings.HasSuffix(noun, "series") {
-		noun += "s"
-	}
-	return digits + " " + noun
-}
-
 func selectorText(matchers []*labels.Matcher) string {
 	texts := make([]string, len(matchers))
 	for i, m := range matchers {
@@ -301,10 +262,10 @@ func selectorText(matchers []*labels.Matcher) string {
 // printDeletions prints the newest n deletions, each with the flags of restore that bring its samples back.
 func printDeletions(w io.Writer, deletions []restore.Deletion, n int, clusterFlag string) {
 	if len(deletions) > n {
-		fmt.Fprintf(w, "  (%s: see barograph backup list --all)\n", counted(len(deletions)-n, "earlier deletion"))
+		fmt.Fprintf(w, "  (%s: see barograph backup list --all)\n", cli.Counted(len(deletions)-n, "earlier deletion"))
 	}
 	for _, d := range deletions[max(0, len(deletions)-n):] {
-		selector := escape(selectorText(d.Matchers))
+		selector := cli.Escape(selectorText(d.Matchers))
 		fmt.Fprintf(w, "  %s  %s, samples %s\n", backupTime(d.At), selector, spanText(d.Span))
 		if d.Before == 0 {
 			fmt.Fprintln(w, "    No backup from before this deletion is kept.")
@@ -327,7 +288,7 @@ func printIncomplete(w io.Writer, m *archive.Manifest) bool {
 	for i, r := range m.Missing {
 		if i == maxListed {
 			rest := series.Span{Mint: r.Mint, Maxt: m.Missing[len(m.Missing)-1].Maxt}
-			fmt.Fprintf(w, "  Samples may be missing in %s %s.\n", counted(len(m.Missing)-i, "further range"), spanText(rest))
+			fmt.Fprintf(w, "  Samples may be missing in %s %s.\n", cli.Counted(len(m.Missing)-i, "further range"), spanText(rest))
 			break
 		}
 		fmt.Fprintf(w, "  Samples %s may be missing.\n", spanText(r.Span()))
@@ -346,12 +307,12 @@ func lossText(l restore.Loss) string {
 	case restore.KindDeletion:
 		contents = "A restore does not leave out the samples of this deletion."
 	case restore.KindList:
-		contents = fmt.Sprintf("It lists the objects with %s %s.", counted(l.Samples, "sample"), spanText(l.Span))
+		contents = fmt.Sprintf("It lists the objects with %s %s.", cli.Counted(l.Samples, "sample"), spanText(l.Span))
 	case restore.KindData:
-		contents = fmt.Sprintf("It has %s of %s %s.", counted(l.Samples, "sample"), counted(l.Series, "series"), spanText(l.Span))
+		contents = fmt.Sprintf("It has %s of %s %s.", cli.Counted(l.Samples, "sample"), cli.Counted(l.Series, "series"), spanText(l.Span))
 	}
 	if l.Fallback != 0 {
 		contents += " The one from " + backupTime(l.Fallback) + " is used instead."
 	}
-	return escape(l.Err.Error()) + "\n  " + contents
+	return cli.Escape(l.Err.Error()) + "\n  " + contents
 }

@@ -9,6 +9,8 @@ import (
 	"github.com/grafana/regexp"
 	"github.com/prometheus/prometheus/model/relabel"
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/cmd/barograph/cli"
 )
 
 // folder writes files into a new folder, and makes it the working directory.
@@ -85,7 +87,7 @@ func TestCheckStandardInput(t *testing.T) {
 		typed(t, "groups: [{name: a, rules: [{record: x, expr: up}]}]\n---\ngroups: [{name: b, rules: [{alert: Down, expr: up == 0}]}]\n")
 		code, out, errOut := do(args...)
 		require.Equal(t, 0, code, errOut)
-		require.Equal(t, stdin+": 2 rules found\n", out)
+		require.Equal(t, cli.Stdin+": 2 rules found\n", out)
 		typed(t, "groups: [{name: a, rules: [{record: x}]}]\n")
 		code, _, _ = do(args...)
 		require.Equal(t, 1, code)

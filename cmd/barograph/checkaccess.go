@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/barograph-db/barograph/cmd/barograph/cli"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/problems"
 	"github.com/barograph-db/barograph/cmd/barograph/web/access"
@@ -15,15 +16,14 @@ import (
 
 // access notes what a node needs in order to serve other machines, and to start in a cluster. The flags that decide this are
 // only known with --url.
-func (c *configCheck) access(s streams, path string, f *config.File) error {
+func (c *configCheck) access(s cli.Streams, path string, f *config.File) error {
 	var flags map[string]string
 	var found struct{ Problems []problems.Problem }
 	if c.selectors.asks {
-		target := c.selectors.target
-		client, ctx := &clusterClient{target: target}, context.Background()
-		err := errors.Join(client.do(ctx, http.MethodGet, "status/flags", nil, &flags), client.do(ctx, http.MethodGet, "status/problems", nil, &found))
+		client, ctx := &cli.API{Target: &c.selectors.Target}, context.Background()
+		err := errors.Join(client.Do(ctx, http.MethodGet, "status/flags", nil, &flags), client.Do(ctx, http.MethodGet, "status/problems", nil, &found))
 		if err != nil {
-			return fmt.Errorf("read the status of %s: %w", target.address(), err)
+			return fmt.Errorf("read the status of %s: %w", client.Address(), err)
 		}
 	}
 
@@ -31,10 +31,10 @@ func (c *configCheck) access(s streams, path string, f *config.File) error {
 	switch {
 	case !f.LacksAccess():
 	case hadUsers:
-		fmt.Fprintf(s.out, "%s: warning: %s or its cluster has had users, so with this file, it refuses all clients. Restore barograph.access, or %s\n",
-			path, c.selectors.target.address(), access.OpenOnPurpose)
+		fmt.Fprintf(s.Out, "%s: warning: %s or its cluster has had users, so with this file, it refuses all clients. Restore barograph.access, or %s\n",
+			path, c.selectors.Address(), access.OpenOnPurpose)
 	case !webconfig.ChecksClients(*c.web) && flags["web.open-access"] != "true":
-		fmt.Fprintf(s.err, "%s: note: without barograph.access, a node serves only its own machine. For other clients, add users, or set %s=true. "+
+		fmt.Fprintf(s.Err, "%s: note: without barograph.access, a node serves only its own machine. For other clients, add users, or set %s=true. "+
 			"With Prometheus' command line, they may read, and write with --web.enable-remote-write-receiver\n", path, config.OpenAccessVariable)
 	}
 
@@ -44,8 +44,8 @@ func (c *configCheck) access(s streams, path string, f *config.File) error {
 		TrustedNetwork: flags["cluster.trusted-network"] == "true",
 	}
 	if cluster.Exposed() {
-		fmt.Fprintf(s.out, "%s: warning: the cluster %q has no secret, so this release does not start with the flags of %s. "+
-			"Set %s=true on every node before you upgrade it\n", path, cluster.Name, c.selectors.target.address(), config.TrustedNetworkVariable)
+		fmt.Fprintf(s.Out, "%s: warning: the cluster %q has no secret, so this release does not start with the flags of %s. "+
+			"Set %s=true on every node before you upgrade it\n", path, cluster.Name, c.selectors.Address(), config.TrustedNetworkVariable)
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	v1 "github.com/prometheus/client_golang/api/prometheus/v1"
 	"github.com/prometheus/common/model"
 
+	"github.com/barograph-db/barograph/cmd/barograph/cli"
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/querier/selectors"
 	"github.com/barograph-db/barograph/ruler/rules"
@@ -17,14 +18,11 @@ import (
 	"github.com/barograph-db/barograph/storage/coverage"
 )
 
-const (
-	maxDashboardBytes = 64 << 20
-	selectorTimeout   = time.Minute
-)
+const selectorTimeout = time.Minute
 
 // selectorCheck warns of selectors that match no series, or that won't after a move from Prometheus.
 type selectorCheck struct {
-	target
+	cli.Target
 	// asks is set if --url was given. The default and the environment do not count, so that a check stays offline unless told.
 	asks  bool
 	since time.Duration
@@ -33,33 +31,33 @@ type selectorCheck struct {
 }
 
 func (c *selectorCheck) register(clause *kingpin.CmdClause) {
-	c.target.register(clause)
+	c.Register(clause)
 	clause.GetFlag("url").IsSetByUser(&c.asks).Help("Also list the selectors that match no series on this node.")
 	clause.Flag("since", "With --url, how far back to look for series.").Default("24h").DurationVar(&c.since)
 }
 
 func checkDashboardsCommand(app *kingpin.Application) command {
 	clause := checkCommand(app).Command("dashboards", "List the selectors of Grafana dashboards that will match no series.")
-	features, check := featureFlag(clause), &selectorCheck{}
+	features, check := cli.FeatureFlag(clause), &selectorCheck{}
 	check.register(clause)
 	files := clause.Arg("file", "Dashboard files to check.").Required().Strings()
-	return command{clause: clause, run: func(s streams) (failed error) {
+	return command{clause: clause, run: func(s cli.Streams) (failed error) {
 		for _, path := range *files {
-			text, err := textfile.Read(path, maxDashboardBytes)
+			text, err := textfile.Read(path, cli.MaxDashboardBytes)
 			if err != nil {
-				fmt.Fprintln(s.err, err)
-				failed = errSilent
+				fmt.Fprintln(s.Err, err)
+				failed = cli.ErrSilent
 				continue
 			}
 			uses, skipped, err := selectors.InDashboard(text, querier.NewParser(*features))
 			if err != nil {
-				fmt.Fprintf(s.err, "%s: %v\n", path, err)
-				failed = errSilent
+				fmt.Fprintf(s.Err, "%s: %v\n", path, err)
+				failed = cli.ErrSilent
 				continue
 			}
-			fmt.Fprintf(s.out, "%s: %d selectors found\n", path, len(uses))
+			fmt.Fprintf(s.Out, "%s: %d selectors found\n", path, len(uses))
 			for _, where := range skipped {
-				fmt.Fprintf(s.out, "%s: note: %s: skipped a query that is not PromQL, or depends too much on variables\n", path, escape(where))
+				fmt.Fprintf(s.Out, "%s: note: %s: skipped a query that is not PromQL, or depends too much on variables\n", path, cli.Escape(where))
 			}
 			if err := check.run(s, path, uses); err != nil {
 				return err
@@ -90,20 +88,20 @@ func selectorsOf(groups []*rules.Group) (uses []selectors.Use) {
 }
 
 // run prints a warning for each selector that needs one. It fails only if the node can't be asked.
-func (c *selectorCheck) run(s streams, path string, uses []selectors.Use) error {
+func (c *selectorCheck) run(s cli.Streams, path string, uses []selectors.Use) error {
 	for _, u := range uses {
 		why := u.Pitfall()
 		if c.asks {
 			found, err := c.lookUp(u.Selector())
 			if err != nil {
-				return fmt.Errorf("look up %s on %s: %w", u.Selector(), c.address(), err)
+				return fmt.Errorf("look up %s on %s: %w", u.Selector(), c.Address(), err)
 			}
 			if why == "" || found == "" { // A pitfall is the better explanation, unless the series are there.
 				why = found
 			}
 		}
 		if why != "" {
-			fmt.Fprintf(s.out, "%s: warning: %s: %s\n", path, escape(u.Where), escape(why))
+			fmt.Fprintf(s.Out, "%s: warning: %s: %s\n", path, cli.Escape(u.Where), cli.Escape(why))
 		}
 	}
 	return nil
@@ -114,7 +112,7 @@ func (c *selectorCheck) lookUp(selector string) (string, error) {
 	if why, ok := c.reasons[selector]; ok {
 		return why, nil
 	}
-	client, err := c.client()
+	client, err := c.Client()
 	if err != nil {
 		return "", err
 	}
@@ -131,7 +129,7 @@ func (c *selectorCheck) lookUp(selector string) (string, error) {
 	}
 	if len(found) == 0 {
 		why = selector + " matches no series."
-		for _, reason := range emptyReasons(ctx, client, selector, v1.Range{Start: now, End: now}) {
+		for _, reason := range cli.EmptyReasons(ctx, client, selector, v1.Range{Start: now, End: now}) {
 			why += " " + reason
 		}
 	}

@@ -201,14 +201,3 @@ func TestUploadFormat(t *testing.T) {
 		require.Equal(t, tc.want, upload{path: tc.path, format: tc.format}.contentType(), tc.path)
 	}
 }
-
-func TestProgressLine(t *testing.T) {
-	start := time.Unix(0, 0)
-	p := &progress{total: 4_000_000, start: start}
-	p.sent.Store(1_000_000)
-	require.Equal(t, "[==========>                             ]  25%  1.0 MB  500.0 kB/s", p.line(start.Add(2*time.Second)))
-	p.sent.Store(4_000_000)
-	require.Equal(t, "[========================================] 100%  4.0 MB  1.0 MB/s", p.line(start.Add(4*time.Second)))
-	p.total = -1
-	require.Equal(t, "4.0 MB  1.0 MB/s", p.line(start.Add(4*time.Second)))
-}

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -13,23 +12,19 @@ import (
 	"os/signal"
 	"slices"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/alecthomas/kingpin/v2"
 	"github.com/alecthomas/units"
 
 	"github.com/barograph-db/barograph/cluster"
-	"github.com/barograph-db/barograph/cmd/barograph/cli/apiclient"
+	"github.com/barograph-db/barograph/cmd/barograph/cli"
 	"github.com/barograph-db/barograph/cmd/barograph/problems"
-	"github.com/barograph-db/barograph/storage/base/envelope"
-	"github.com/barograph-db/barograph/storage/base/httpretry"
-	"github.com/barograph-db/barograph/storage/coverage"
 )
 
 // clusterClient requests the status of a cluster from a node.
 type clusterClient struct {
-	target
+	cli.API
 	node   string
 	force  bool
 	gone   bool
@@ -38,12 +33,8 @@ type clusterClient struct {
 	wait   bool
 	format string
 	every  time.Duration // between two requests for the status
-	// noTimeout is set for a request that takes as long as the work that it starts.
-	noTimeout bool
 
-	confirm confirmation
-
-	warnings []string // of the last response
+	confirm cli.Confirmation
 }
 
 // patientFor is how long a node may stop responding while a command waits: it may be restarting.
@@ -53,43 +44,43 @@ var errUndrained = errors.New("the drain was undone, and the node is active agai
 
 func clusterCommands(app *kingpin.Application) []command {
 	group := app.Command("cluster", "Inspect and manage a cluster.")
-	c := &clusterClient{every: time.Second}
+	c := &clusterClient{Target: new(cli.Target), every: time.Second}
 
 	status := group.Command("status", "Show the nodes, zones, shards and problems of the cluster, as one node sees them.")
-	c.register(status)
+	c.Register(status)
 	status.Flag("watch", "Refresh every second until interrupted.").BoolVar(&c.watch)
 	status.Flag("format", "Output format: table or json.").Default("table").EnumVar(&c.format, "table", "json")
 
 	drain := group.Command("drain", "Move all shards off a node, so that it can be removed for good. A restart needs no drain.")
-	c.register(drain)
-	c.confirm.register(drain)
+	c.Register(drain)
+	c.confirm.Register(drain)
 	drain.Flag("wait", "Wait until the node is empty, and show the progress. With --no-wait, the node drains in the background.").Default("true").BoolVar(&c.wait)
 	drain.Arg("node", "Name or ID of the node.").Required().StringVar(&c.node)
 
 	undrain := group.Command("undrain", "Undo a drain, while it runs or afterwards. The node gets its share of the shards again.")
-	c.register(undrain)
+	c.Register(undrain)
 	undrain.Arg("node", "Name or ID of the node.").Required().StringVar(&c.node)
 
 	remove := group.Command("remove", "Remove a dead node from the cluster. Other nodes take over its shards.")
-	c.register(remove)
+	c.Register(remove)
 	remove.Arg("node", "Name or ID of the node.").Required().StringVar(&c.node)
 	remove.Flag("force", "Remove the node even if it holds the only replica of some shards. Their data is lost.").BoolVar(&c.force)
 
 	recovery := group.Command("recover", "Recover from the permanent loss of a majority of the Raft voters or of the Raft log, or from a replicated state that has failed. "+
 		"The node at --url starts a new Raft group when it is restarted.")
-	c.register(recovery)
+	c.Register(recovery)
 	recovery.Flag("lost-for-good", "Confirm that the unreachable voters are stopped and will never return, and accept the losses that the command lists without this flag.").BoolVar(&c.gone)
 	recovery.Flag("reset-state", "Empty the replicated state that the problem raft-state-failed names.").PlaceHolder("NAME").StringVar(&c.reset)
 
 	acknowledge := group.Command("acknowledge-loss", "Stop warning of samples that a cluster or a standalone node may have lost.")
-	c.register(acknowledge)
+	c.Register(acknowledge)
 
 	finalize := group.Command("finalize", "Finalize the upgrade of a cluster or a standalone node. Afterwards, it cannot be rolled back.")
-	c.register(finalize)
+	c.Register(finalize)
 
 	return []command{
 		{clause: status, run: c.showStatus},
-		{clause: acknowledge, run: func(s streams) error {
+		{clause: acknowledge, run: func(s cli.Streams) error {
 			return c.act(s, "acknowledge-loss", "The losses so far are acknowledged, and queries no longer warn of them. A standby still reports those that its primary does.")
 		}},
 		{clause: finalize, run: c.finalize},
@@ -97,87 +88,36 @@ func clusterCommands(app *kingpin.Application) []command {
 		newDemoteCommand(group, c),
 		{clause: drain, run: c.drain},
 		{clause: undrain, run: c.undrain},
-		{clause: remove, run: func(s streams) error { return c.change(s, "remove", "%s is removed\n") }},
+		{clause: remove, run: func(s cli.Streams) error { return c.change(s, "remove", "%s is removed\n") }},
 		{clause: recovery, run: c.recover},
 		newRegroupCommand(group, c),
 	}
 }
 
-// maxResponseBytes is how much of a response with a status or a report is read.
-const maxResponseBytes = 16 << 20
-
-// do sends a request to the API and decodes the response's data.
-func (c *clusterClient) do(ctx context.Context, method, path string, form url.Values, data any) error {
-	client, err := c.client()
-	if err != nil {
-		return err
-	}
-	limits := apiclient.Limits{MaxBytes: maxResponseBytes}
-	if c.noTimeout {
-		limits.Timeout = apiclient.NoTimeout
-	}
-
-	// The commands print the warnings of a partial report.
-	resp, err := client.Caller(coverage.PartialQuery, httpretry.Once()).Do(ctx, apiclient.Form(method, "/api/v1/"+path, form), limits)
-	if err != nil {
-		return err
-	}
-
-	answer, err := apiclient.Decode[json.RawMessage](resp.Body)
-	switch {
-	case err != nil && resp.StatusCode == http.StatusNotFound && isBarograph(ctx, client):
-		return &standaloneError{client.URL.String()}
-	case err != nil && apiclient.Denied(resp.StatusCode):
-		return httpretry.WithStatus(fmt.Errorf("%s answered %s: %s", client.URL, resp.Status, resp.Body), resp.StatusCode, resp.Header)
-	case err != nil:
-		return fmt.Errorf("%s answered %s: %.200q", client.URL, resp.Status, resp.Body)
-	case answer.Status != envelope.StatusSuccess:
-		return errors.New(answer.Error)
-	}
-
-	c.warnings = answer.Warnings
-	if data == nil {
-		return nil
-	}
-	return json.Unmarshal(answer.Data, data)
-}
-
-// isBarograph reports whether a Barograph node responds to a client.
-func isBarograph(ctx context.Context, client *apiclient.Client) bool {
-	resp, err := client.Caller(apiclient.NoSamples, httpretry.Once()).Do(ctx, apiclient.Request{Path: "/-/healthy"}, apiclient.Limits{MaxBytes: 100})
-	return err == nil && resp.StatusCode == http.StatusOK && strings.HasPrefix(string(resp.Body), "Barograph")
-}
-
-func (c *clusterClient) change(s streams, action, done string) error {
+func (c *clusterClient) change(s cli.Streams, action, done string) error {
 	form := url.Values{"node": {c.node}, "force": {fmt.Sprint(c.force)}}
-	if err := c.do(context.Background(), http.MethodPost, "cluster/"+action, form, nil); err != nil {
+	if err := c.Do(context.Background(), http.MethodPost, "cluster/"+action, form, nil); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintf(s.out, done, c.node)
-	c.printWarnings(s)
+	_, err := fmt.Fprintf(s.Out, done, c.node)
+	c.PrintWarnings(s)
 	return err
-}
-
-func (c *clusterClient) printWarnings(s streams) {
-	for _, w := range c.warnings {
-		fmt.Fprintf(s.err, "warning: %s\n", escape(w))
-	}
 }
 
 // act has the cluster do something that concerns no single node.
-func (c *clusterClient) act(s streams, action, done string) error {
-	if err := c.do(context.Background(), http.MethodPost, "cluster/"+action, nil, nil); err != nil {
+func (c *clusterClient) act(s cli.Streams, action, done string) error {
+	if err := c.Do(context.Background(), http.MethodPost, "cluster/"+action, nil, nil); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintln(s.out, done)
+	_, err := fmt.Fprintln(s.Out, done)
 	return err
 }
 
-func (c *clusterClient) finalize(s streams) error {
+func (c *clusterClient) finalize(s cli.Streams) error {
 	// A node that has yet to be upgraded reports success, because the upgrade to its own release was finalized long ago.
 	// If there is no status, the action itself says what is wrong.
 	var status cluster.Status
-	if err := c.do(context.Background(), http.MethodGet, "cluster/status", nil, &status); err == nil {
+	if err := c.Do(context.Background(), http.MethodGet, "cluster/status", nil, &status); err == nil {
 		self := respondingNode(&status)
 		for _, n := range status.Nodes {
 			if n.State != "outside" && n.Protocol > self.Protocol {
@@ -198,28 +138,28 @@ func respondingNode(status *cluster.Status) cluster.NodeStatus {
 	return cluster.NodeStatus{}
 }
 
-func (c *clusterClient) recover(s streams) error {
+func (c *clusterClient) recover(s cli.Streams) error {
 	form := url.Values{"confirm": {fmt.Sprint(c.gone)}}
 	if c.reset != "" {
 		form.Set("reset_state", c.reset)
 	}
-	if err := c.do(context.Background(), http.MethodPost, "cluster/recover", form, nil); err != nil {
+	if err := c.Do(context.Background(), http.MethodPost, "cluster/recover", form, nil); err != nil {
 		return err
 	}
-	c.printWarnings(s)
-	_, err := fmt.Fprintln(s.out, "Restart that node within an hour. It then starts a new Raft group. "+
+	c.PrintWarnings(s)
+	_, err := fmt.Fprintln(s.Out, "Restart that node within an hour. It then starts a new Raft group. "+
 		"Other nodes that have the old one shut down when it reaches them; start them again.\n"+
 		"Then remove any lost nodes: barograph cluster remove NODE")
 	return err
 }
 
-func (c *clusterClient) undrain(s streams) error {
+func (c *clusterClient) undrain(s cli.Streams) error {
 	return c.change(s, "undrain", "%s is active, and gets its share of the shards. See barograph cluster status.\n")
 }
 
-func (c *clusterClient) drain(s streams) error {
+func (c *clusterClient) drain(s cli.Streams) error {
 	risk, text := drainRisk(c.statusBefore(), c.node), "Moving all shards of %s to other nodes\n"
-	if err := c.confirm.ask(s, risk); err != nil {
+	if err := c.confirm.Ask(s, risk); err != nil {
 		return err
 	}
 	if risk != "" {
@@ -230,9 +170,9 @@ func (c *clusterClient) drain(s streams) error {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
-	p := &progress{start: time.Now(), text: func(n int64) string { return fmt.Sprint(n, " shards") }}
+	p := cli.NewProgress(0, cli.InUnits("shards"))
 	endBar := func() {}
-	removeAt, began, wasDraining := c.address(), time.Now(), false
+	removeAt, began, wasDraining := c.Address(), time.Now(), false
 	err := c.follow(ctx, func(st *cluster.Status, err error) (bool, error) {
 		if err != nil || st.ClusterID == "" { // the node is starting
 			return false, nil
@@ -247,11 +187,11 @@ func (c *clusterClient) drain(s streams) error {
 		wasDraining = !isActive
 
 		left, err := c.left(st)
-		if err == nil && p.total == 0 && left > 0 {
-			p.total = left
-			endBar = p.show(s.err)
+		if err == nil && p.Total == 0 && left > 0 {
+			p.Total = left
+			endBar = p.Show(s.Err)
 		}
-		p.sent.Store(p.total - left)
+		p.Done.Store(p.Total - left)
 		return left == 0, err
 	})
 	endBar()
@@ -264,22 +204,22 @@ func (c *clusterClient) drain(s streams) error {
 	if err != nil {
 		return fmt.Errorf("%w; %s keeps moving its shards: see barograph cluster status", err, c.node)
 	}
-	_, err = fmt.Fprintf(s.out, "%s has no shards any more. Stop it when its metric barograph_outbox_peers is 0, and then remove it: "+
+	_, err = fmt.Fprintf(s.Out, "%s has no shards any more. Stop it when its metric barograph_outbox_peers is 0, and then remove it: "+
 		"barograph cluster remove %s%s\n", c.node, problems.Quote(c.node), c.flagsAt(removeAt))
 	return err
 }
 
 // flags returns the flags with which another command connects to the same node.
-func (t *target) flags() string { return t.flagsAt(t.address()) }
+func (c *clusterClient) flags() string { return c.flagsAt(c.Address()) }
 
 // flagsAt is like flags, for the node at another URL.
-func (t *target) flagsAt(address string) string {
+func (c *clusterClient) flagsAt(address string) string {
 	flags := " --url=" + problems.Quote(address)
-	if t.tokenFile != "" {
-		flags += " --token-file=" + problems.Quote(t.tokenFile)
+	if c.TokenFile != "" {
+		flags += " --token-file=" + problems.Quote(c.TokenFile)
 	}
-	if t.configFile != "" {
-		flags += " --http.config.file=" + problems.Quote(t.configFile)
+	if c.ConfigFile != "" {
+		flags += " --http.config.file=" + problems.Quote(c.ConfigFile)
 	}
 	return flags
 }
@@ -300,22 +240,22 @@ func (c *clusterClient) left(s *cluster.Status) (shards int64, err error) {
 	return shards, nil
 }
 
-func (c *clusterClient) showStatus(s streams) error {
+func (c *clusterClient) showStatus(s cli.Streams) error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
 	return c.show(ctx, s)
 }
 
-func (c *clusterClient) show(ctx context.Context, s streams) error {
+func (c *clusterClient) show(ctx context.Context, s cli.Streams) error {
 	return c.follow(ctx, func(st *cluster.Status, err error) (bool, error) {
 		if c.watch {
-			fmt.Fprint(unescaped(s.out), "\x1b[H\x1b[2J")
+			fmt.Fprint(cli.Unescaped(s.Out), "\x1b[H\x1b[2J")
 		}
 		if err != nil {
-			fmt.Fprintf(s.out, "%v\n\nRetrying until the node answers.\n", err)
+			fmt.Fprintf(s.Out, "%v\n\nRetrying until the node answers.\n", err)
 			return false, nil
 		}
-		return !c.watch, c.print(ctx, s.out, st)
+		return !c.watch, c.print(ctx, s.Out, st)
 	})
 }
 
@@ -330,7 +270,7 @@ func (c *clusterClient) follow(ctx context.Context, look func(*cluster.Status, e
 			return nil
 		case err == nil:
 			heard = time.Now()
-		case heard.IsZero() || isDenied(err) || !c.watch && time.Since(heard) > patientFor:
+		case heard.IsZero() || cli.IsDenied(err) || !c.watch && time.Since(heard) > patientFor:
 			return err
 		}
 		if end, err := look(&st, err); end || err != nil {
@@ -346,9 +286,7 @@ func (c *clusterClient) follow(ctx context.Context, look func(*cluster.Status, e
 
 func (c *clusterClient) print(ctx context.Context, w io.Writer, s *cluster.Status) error {
 	if c.format == "json" {
-		enc := json.NewEncoder(w)
-		enc.SetIndent("", "  ")
-		return enc.Encode(struct {
+		return cli.PrintJSON(w, struct {
 			*cluster.Status
 			Problems []problems.Problem `json:"problems"`
 		}{s, append([]problems.Problem{}, c.problems(ctx, s)...)})
@@ -373,7 +311,7 @@ func (c *clusterClient) print(ctx context.Context, w io.Writer, s *cluster.Statu
 // problems returns the problems that the node reports. If that request fails, they are derived from its status.
 func (c *clusterClient) problems(ctx context.Context, s *cluster.Status) []problems.Problem {
 	var told struct{ Problems []problems.Problem }
-	if err := c.do(ctx, http.MethodGet, "status/problems", nil, &told); err == nil {
+	if err := c.Do(ctx, http.MethodGet, "status/problems", nil, &told); err == nil {
 		for i := range told.Problems { // the node may not know its address behind a proxy
 			told.Problems[i].Command = withURLFlags(told.Problems[i].Command, c.flags())
 		}
@@ -381,7 +319,7 @@ func (c *clusterClient) problems(ctx context.Context, s *cluster.Status) []probl
 	}
 	list := problems.List(problems.Known{Status: *s, Admin: true})
 	for i := range list {
-		list[i] = list[i].At(c.address())
+		list[i] = list[i].At(c.Address())
 	}
 	return list
 }
@@ -404,12 +342,12 @@ func withURLFlags(command, flags string) string {
 // printStatus prints a line about the cluster, a table of nodes, and the problems.
 func printStatus(w io.Writer, s *cluster.Status, wrong []problems.Problem, now time.Time) error {
 	fmt.Fprintf(w, "cluster %s, region %s, epoch %d: %d shards, replication factor %d\n\n",
-		escape(s.Cluster), escape(s.Region), s.Epoch, s.Shards, s.ReplicationFactor)
+		cli.Escape(s.Cluster), cli.Escape(s.Region), s.Epoch, s.Shards, s.ReplicationFactor)
 	if s.Standby != nil {
 		printStandby(w, s, now)
 		fmt.Fprintln(w)
 	}
-	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	tw := cli.AlignColumns(w)
 	fmt.Fprintln(tw, "NODE\tZONE\tADDRESS\tHEALTH\tFOR\tSTATE\tRAFT\tSHARDS\tCOPYING\tVERSION\tID")
 	whole := s.ClusterID != "" && s.Waits == "" && s.Leader != "" && s.Moving+s.Waiting+s.Thin+s.Unwritable+s.Unreadable == 0
 	for _, n := range s.Nodes {
@@ -435,8 +373,8 @@ func printStatus(w io.Writer, s *cluster.Status, wrong []problems.Problem, now t
 			}
 		}
 		whole = whole && health != "incompatible" && len(n.Gaps) == 0 && !n.BringsSamples
-		fmt.Fprintf(tw, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%d\t%d\t%s\t%s\n", escape(name), escape(n.Zone), n.Address,
-			health, since(n.Since, now), n.State, raft, n.Replicas, n.Filling, escape(n.Software), n.ID)
+		fmt.Fprintf(tw, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%d\t%d\t%s\t%s\n", cli.Escape(name), cli.Escape(n.Zone), n.Address,
+			health, since(n.Since, now), n.State, raft, n.Replicas, n.Filling, cli.Escape(n.Software), n.ID)
 	}
 	if err := tw.Flush(); err != nil {
 		return err
@@ -463,7 +401,7 @@ func printStatus(w io.Writer, s *cluster.Status, wrong []problems.Problem, now t
 // printFinalized says that the last upgrade is finalized. If it is not, a problem has the details.
 func printFinalized(w io.Writer, s *cluster.Status) {
 	if u := s.Upgrade; u != nil && u.Finalized {
-		fmt.Fprintf(w, "\n%s\n", escape(u.String()))
+		fmt.Fprintf(w, "\n%s\n", cli.Escape(u.String()))
 	}
 }
 
@@ -474,9 +412,9 @@ func printProblems(w io.Writer, list []problems.Problem, now time.Time) {
 		if !p.Since.IsZero() {
 			head += ", for " + since(p.Since, now)
 		}
-		fmt.Fprintf(w, "\n%s: %s\n    %s\n", head, escape(p.Text), escape(p.Mend))
+		fmt.Fprintf(w, "\n%s: %s\n    %s\n", head, cli.Escape(p.Text), cli.Escape(p.Mend))
 		if p.Command != "" {
-			fmt.Fprintf(w, "    $ %s\n", escape(p.Command))
+			fmt.Fprintf(w, "    $ %s\n", cli.Escape(p.Command))
 		}
 	}
 }
@@ -491,13 +429,13 @@ func since(t, now time.Time) string {
 
 // printMoves prints a progress bar for each node that receives shards, and how much draining nodes still have.
 func printMoves(w io.Writer, s *cluster.Status) error {
-	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	tw := cli.AlignColumns(w)
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
 		if i == 0 && s.Moving+s.Waiting > 0 {
 			fmt.Fprintln(w)
 		}
-		name := escape(n.Name)
+		name := cli.Escape(n.Name)
 		if n.Filling+n.Waiting > 0 {
 			share := filled(n)
 			fmt.Fprintf(tw, "%s\t%s\t%3.0f%%\thas %d of %d shards; %d waiting, %d being copied%s\n",
@@ -541,10 +479,10 @@ func printGaps(w io.Writer, s *cluster.Status) {
 				first = false
 			}
 			if i == maxGapsShown {
-				fmt.Fprintf(w, "%s may lack samples in %d more time ranges\n", escape(n.Name), len(n.Gaps)-i)
+				fmt.Fprintf(w, "%s may lack samples in %d more time ranges\n", cli.Escape(n.Name), len(n.Gaps)-i)
 				break
 			}
-			fmt.Fprintf(w, "%s may lack samples from %s to %s\n", escape(n.Name), text(g.From, "the beginning"), text(g.To, "now"))
+			fmt.Fprintf(w, "%s may lack samples from %s to %s\n", cli.Escape(n.Name), text(g.From, "the beginning"), text(g.To, "now"))
 		}
 	}
 	if !first && down {

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/cmd/barograph/cli"
 	"github.com/barograph-db/barograph/cmd/barograph/problems"
 )
 
@@ -99,7 +100,7 @@ func TestProblemsFromTheStatus(t *testing.T) {
 	}))
 	defer server.Close()
 	var out, errs bytes.Buffer
-	require.Zero(t, run([]string{"cluster", "status", "--url=" + server.URL}, streams{out: &out, err: &errs}), errs.String())
+	require.Zero(t, run([]string{"cluster", "status", "--url=" + server.URL}, cli.Streams{Out: &out, Err: &errs}), errs.String())
 	require.Contains(t, out.String(), "is dead: it does not answer at 10.0.0.3:11014.")
 	require.Contains(t, out.String(), "$ barograph cluster remove id-c --url="+server.URL+"\n")
 }
@@ -116,7 +117,7 @@ func TestClusterCommands(t *testing.T) {
 	do := func(args ...string) int {
 		out.Reset()
 		errs.Reset()
-		return run(append([]string{"cluster"}, append(args, "--url="+server.URL)...), streams{out: &out, err: &errs})
+		return run(append([]string{"cluster"}, append(args, "--url="+server.URL)...), cli.Streams{Out: &out, Err: &errs})
 	}
 	require.Zero(t, do("drain", "a", "--no-wait"), errs.String())
 	require.Equal(t, "POST /api/v1/cluster/drain a false", asked)
@@ -171,7 +172,7 @@ func statuses(t *testing.T, list ...cluster.Status) *clusterClient {
 		assert.NoError(t, json.NewEncoder(w).Encode(map[string]any{"status": "success", "data": s}))
 	}))
 	t.Cleanup(server.Close)
-	return &clusterClient{url: server.URL, node: "b", wait: true, watch: true}
+	return &clusterClient{Target: &cli.Target{URL: server.URL}, node: "b", wait: true, watch: true}
 }
 
 // A draining node is followed until it has no shards, also while the queried node restarts.
@@ -185,13 +186,13 @@ func TestDrainWaits(t *testing.T) {
 	starting := with(0)
 	starting.ClusterID = ""
 	c := statuses(t, with(10), cluster.Status{}, cluster.Status{}, starting, with(4), with(0))
-	require.NoError(t, c.drain(streams{out: &out, err: &errs}))
+	require.NoError(t, c.drain(cli.Streams{Out: &out, Err: &errs}))
 	require.Contains(t, out.String(), "b has no shards any more")
 
 	alone := with(10)
 	alone.Nodes = alone.Nodes[1:2]
-	require.ErrorContains(t, statuses(t, alone).drain(streams{out: &out, err: &errs}), "no other node can take its shards")
-	require.ErrorContains(t, statuses(t, cluster.Status{}).drain(streams{out: &out, err: &errs}), "502 Bad Gateway")
+	require.ErrorContains(t, statuses(t, alone).drain(cli.Streams{Out: &out, Err: &errs}), "no other node can take its shards")
+	require.ErrorContains(t, statuses(t, cluster.Status{}).drain(cli.Streams{Out: &out, Err: &errs}), "502 Bad Gateway")
 }
 
 func TestWatchStatus(t *testing.T) {
@@ -200,9 +201,9 @@ func TestWatchStatus(t *testing.T) {
 	last.Epoch = 43
 	c := statuses(t, someStatus(time.Now()), cluster.Status{}, last)
 	out := &stopper{at: "epoch 43", stop: stop}
-	require.NoError(t, c.show(ctx, streams{out: out, err: out}))
+	require.NoError(t, c.show(ctx, cli.Streams{Out: out, Err: out}))
 	require.Regexp(t, `(?s)epoch 42.*502 Bad Gateway.*Retrying until the node answers.*epoch 43`, out.String())
-	require.Error(t, statuses(t, cluster.Status{}).show(t.Context(), streams{out: out, err: out}), "no node has ever answered there")
+	require.Error(t, statuses(t, cluster.Status{}).show(t.Context(), cli.Streams{Out: out, Err: out}), "no node has ever answered there")
 }
 
 // stopper calls stop when a certain text is written.
@@ -286,11 +287,11 @@ func TestFinalizeThroughAnEarlierRelease(t *testing.T) {
 		{ID: "id-b", Name: "b", State: "active", Protocol: 2},
 	}}
 	var out bytes.Buffer
-	require.ErrorContains(t, statuses(t, status).finalize(streams{out: &out}), "a runs an earlier release than b")
+	require.ErrorContains(t, statuses(t, status).finalize(cli.Streams{Out: &out}), "a runs an earlier release than b")
 	require.Empty(t, out.String())
 
 	status.Nodes[0].Protocol = 2
-	require.NoError(t, statuses(t, status).finalize(streams{out: &out}))
+	require.NoError(t, statuses(t, status).finalize(cli.Streams{Out: &out}))
 	require.Contains(t, out.String(), "The upgrade is finalized.")
 }
 
@@ -302,6 +303,6 @@ func TestDrainOfTheRespondingNode(t *testing.T) {
 	c.node, c.wait = "a", true
 
 	var out bytes.Buffer
-	require.NoError(t, c.drain(streams{out: &out, err: io.Discard}))
+	require.NoError(t, c.drain(cli.Streams{Out: &out, Err: io.Discard}))
 	require.Contains(t, out.String(), "barograph cluster remove a --url=URL_OF_ANOTHER_NODE")
 }

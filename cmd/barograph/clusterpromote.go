@@ -16,6 +16,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cluster/sitestatus"
+	"github.com/barograph-db/barograph/cmd/barograph/cli"
 	"github.com/barograph-db/barograph/ingest/site"
 	"github.com/barograph-db/barograph/ingest/standby"
 	"github.com/barograph-db/barograph/storage/base/backoff"
@@ -37,8 +38,8 @@ type promotion struct {
 func newPromoteCommand(group *kingpin.CmdClause, c *clusterClient) command {
 	p := &promotion{clusterClient: c}
 	clause := group.Command("promote", "Make a standby or an active secondary the primary. If the primary is up, a standby catches up first, and the two swap their roles.")
-	c.register(clause)
-	c.confirm.register(clause)
+	c.Register(clause)
+	c.confirm.Register(clause)
 	clause.Flag("check", "Change nothing, and say whether a failover would work. The exit code is 1 if there are findings.").BoolVar(&p.check)
 	clause.Flag("force", "Replace a live primary although it has a longer retention or rejects this site's credentials, promote a standby that has replicated nothing, has missed deletions or has an invalid configuration, or keep the role of a primary whose successor is down.").BoolVar(&c.force)
 	clause.Flag("now", "Do not catch up first. What is missing is fetched afterwards.").BoolVar(&p.now)
@@ -46,10 +47,10 @@ func newPromoteCommand(group *kingpin.CmdClause, c *clusterClient) command {
 	return command{clause: clause, run: p.run}
 }
 
-func (p *promotion) run(s streams) error {
+func (p *promotion) run(s cli.Streams) error {
 	if !p.check && !p.force {
 		if role := p.statusBefore().Standby; role != nil {
-			if err := p.confirm.ask(s, role.PromotionRisk); err != nil {
+			if err := p.confirm.Ask(s, role.PromotionRisk); err != nil {
 				return err
 			}
 		}
@@ -62,11 +63,11 @@ func (p *promotion) run(s streams) error {
 	}
 
 	form := url.Values{"wait": {"false"}, "force": {strconv.FormatBool(p.force)}, "now": {strconv.FormatBool(p.now)}}
-	if err := p.do(ctx, http.MethodPost, "cluster/promote", form, nil); err != nil {
+	if err := p.Do(ctx, http.MethodPost, "cluster/promote", form, nil); err != nil {
 		return err
 	}
 	if !p.wait {
-		_, err := fmt.Fprintln(s.out, "The promotion has begun. See barograph cluster status.")
+		_, err := fmt.Fprintln(s.Out, "The promotion has begun. See barograph cluster status.")
 		return err
 	}
 
@@ -83,16 +84,16 @@ func (p *promotion) run(s streams) error {
 	if err != nil {
 		return err
 	}
-	printStandby(s.out, st, time.Now())
+	printStandby(s.Out, st, time.Now())
 	return nil
 }
 
-func (p *promotion) printProgress(s streams, role *cluster.StandbyStatus) {
+func (p *promotion) printProgress(s cli.Streams, role *cluster.StandbyStatus) {
 	line := phaseText(role)
 	if line == "" || line == p.line || role.Phase == p.phase && time.Since(p.printed) < progressInterval {
 		return
 	}
-	fmt.Fprintln(s.err, line)
+	fmt.Fprintln(s.Err, line)
 	p.phase, p.line, p.printed = role.Phase, line, time.Now()
 }
 
@@ -105,13 +106,13 @@ func phaseText(role *cluster.StandbyStatus) string {
 		}
 		text := "Catching up, while the primary still accepts writes."
 		if role.BacklogSeconds > 0 {
-			text += fmt.Sprintf(" Left to copy or compare: %s of history.", backlogText(float64(role.BacklogSeconds)))
+			text += fmt.Sprintf(" Left to copy or compare: %s of history.", cli.BacklogText(float64(role.BacklogSeconds)))
 		}
 		if role.Unmerged {
 			text += " The primary is still fetching this site's writes from the last switch."
 		}
 		if role.Error != "" {
-			text += " The last attempt failed: " + escape(role.Error)
+			text += " The last attempt failed: " + cli.Escape(role.Error)
 		}
 		return text
 	case standby.TakingOver:
@@ -131,12 +132,12 @@ func phaseText(role *cluster.StandbyStatus) string {
 func (c *clusterClient) awaitRole(ctx context.Context, reached func(*cluster.StandbyStatus) (bool, error)) (*cluster.Status, error) {
 	for heard := time.Now(); ; {
 		// This path answers only once the node has started, unlike that of the status.
-		ready := c.do(ctx, http.MethodGet, "status/buildinfo", nil, nil) == nil
+		ready := c.Do(ctx, http.MethodGet, "status/buildinfo", nil, nil) == nil
 		var st cluster.Status
-		err := c.do(ctx, http.MethodGet, "status/nodes", nil, &st)
+		err := c.Do(ctx, http.MethodGet, "status/nodes", nil, &st)
 		if err == nil {
 			heard = time.Now()
-		} else if isDenied(err) || time.Since(heard) > patientFor {
+		} else if cli.IsDenied(err) || time.Since(heard) > patientFor {
 			return nil, fmt.Errorf("the request was accepted, but its outcome is unknown: %w", err)
 		}
 
@@ -151,37 +152,37 @@ func (c *clusterClient) awaitRole(ctx context.Context, reached func(*cluster.Sta
 	}
 }
 
-func (p *promotion) runCheck(ctx context.Context, s streams) error {
+func (p *promotion) runCheck(ctx context.Context, s cli.Streams) error {
 	var r site.Readiness
-	p.noTimeout = true
-	if err := p.do(ctx, http.MethodPost, "cluster/check-promotion", nil, &r); err != nil {
+	p.NoTimeout = true
+	if err := p.Do(ctx, http.MethodPost, "cluster/check-promotion", nil, &r); err != nil {
 		return err
 	}
 
 	if !r.Active {
-		fmt.Fprintf(s.out, "Lag: %s. ", time.Duration(r.LagSeconds)*time.Second)
+		fmt.Fprintf(s.Out, "Lag: %s. ", time.Duration(r.LagSeconds)*time.Second)
 	}
-	fmt.Fprintf(s.out, "Backlog: %s of history.\n", backlogText(float64(r.BacklogSeconds)))
+	fmt.Fprintf(s.Out, "Backlog: %s of history.\n", cli.BacklogText(float64(r.BacklogSeconds)))
 	for _, finding := range r.Findings {
-		fmt.Fprintln(s.out, "-", escape(finding))
+		fmt.Fprintln(s.Out, "-", cli.Escape(finding))
 	}
 	if len(r.Findings) > 0 {
 		return errors.New("a failover to this site may not work as expected; nothing was changed")
 	}
-	_, err := fmt.Fprintln(s.out, "A failover to this site would work. Nothing was changed.")
+	_, err := fmt.Fprintln(s.Out, "A failover to this site would work. Nothing was changed.")
 	return err
 }
 
 func newDemoteCommand(group *kingpin.CmdClause, c *clusterClient) command {
 	clause := group.Command("demote", "Make a primary a standby, for example after a drill. On a standby, cancel a promotion that is under way.")
-	c.register(clause)
-	c.confirm.register(clause)
+	c.Register(clause)
+	c.confirm.Register(clause)
 	return command{clause: clause, run: c.demote}
 }
 
-func (c *clusterClient) demote(s streams) error {
+func (c *clusterClient) demote(s cli.Streams) error {
 	role := c.statusBefore().Standby
-	if err := c.confirm.ask(s, demotionRisk(role)); err != nil {
+	if err := c.confirm.Ask(s, demotionRisk(role)); err != nil {
 		return err
 	}
 	if role != nil && role.Active != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/cmd/barograph/cli"
 	"github.com/barograph-db/barograph/storage/base/envelope"
 )
 
@@ -40,7 +41,7 @@ func TestRegroupCommand(t *testing.T) {
 	do := func(code int, args ...string) string {
 		var out bytes.Buffer
 		posts = nil
-		require.Equal(t, code, run(append([]string{"cluster"}, append(args, "--url="+server.URL)...), streams{out: &out, err: &out}), out.String())
+		require.Equal(t, code, run(append([]string{"cluster"}, append(args, "--url="+server.URL)...), cli.Streams{Out: &out, Err: &out}), out.String())
 		return out.String()
 	}
 

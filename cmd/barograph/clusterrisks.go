@@ -10,13 +10,14 @@ import (
 
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cluster/sitestatus"
+	"github.com/barograph-db/barograph/cmd/barograph/cli"
 	"github.com/barograph-db/barograph/cmd/barograph/problems"
 )
 
 // statusBefore returns the status before a change. It is empty if the request fails, which the change then reports.
 func (c *clusterClient) statusBefore() *cluster.Status {
 	var s cluster.Status
-	_ = c.do(context.Background(), http.MethodGet, "status/nodes", nil, &s)
+	_ = c.Do(context.Background(), http.MethodGet, "status/nodes", nil, &s)
 	return &s
 }
 
@@ -76,7 +77,7 @@ func printNeededNodes(w io.Writer, s *cluster.Status) {
 	var needed []string
 	for _, n := range s.Nodes {
 		if n.NeededToWrite {
-			needed = append(needed, escape(n.Name))
+			needed = append(needed, cli.Escape(n.Name))
 		}
 	}
 	if len(needed) > maxNamed {

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"strings"
 	"testing"
 	"time"
 
@@ -34,14 +33,4 @@ func TestDemotionRisk(t *testing.T) {
 	require.Empty(t, demotionRisk(&cluster.StandbyStatus{Promoted: now, Sites: []sitestatus.OtherSite{{Primary: true}}}))
 	require.Empty(t, demotionRisk(&cluster.StandbyStatus{Promoted: now, Drill: true}))
 	require.Empty(t, demotionRisk(&cluster.StandbyStatus{Phase: "catching-up"}))
-}
-
-func TestConfirmation(t *testing.T) {
-	for answer, want := range map[string]error{"y\n": nil, " Yes\r\n": nil, "\n": errDeclined, "": errDeclined, "no\n": errDeclined} {
-		require.Equal(t, want, readConsent(strings.NewReader(answer)), answer)
-	}
-
-	var log strings.Builder
-	require.NoError(t, new(confirmation).ask(streams{err: &log}, "a risk"), "a script is not asked")
-	require.Equal(t, "warning: a risk\n", log.String())
 }

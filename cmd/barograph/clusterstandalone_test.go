@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/cmd/barograph/cli"
 )
 
 // A single node has no URLs of a cluster, and the commands say so. Another program without these URLs is not mistaken
@@ -26,11 +27,11 @@ func TestClusterCommandsWithoutCluster(t *testing.T) {
 	}))
 	defer server.Close()
 	var out, errs bytes.Buffer
-	require.Equal(t, 1, run([]string{"cluster", "status", "--url=" + server.URL}, streams{out: &out, err: &errs}))
+	require.Equal(t, 1, run([]string{"cluster", "status", "--url=" + server.URL}, cli.Streams{Out: &out, Err: &errs}))
 	require.Contains(t, errs.String(), "is not in a cluster: it was started without --cluster.name")
 	healthy = "Prometheus Server is Healthy."
 	errs.Reset()
-	require.Equal(t, 1, run([]string{"cluster", "status", "--url=" + server.URL}, streams{out: &out, err: &errs}))
+	require.Equal(t, 1, run([]string{"cluster", "status", "--url=" + server.URL}, cli.Streams{Out: &out, Err: &errs}))
 	require.Contains(t, errs.String(), "404 Not Found")
 }
 

@@ -12,24 +12,17 @@ import (
 
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cluster/sitestatus"
+	"github.com/barograph-db/barograph/cmd/barograph/cli"
 	"github.com/barograph-db/barograph/ingest/standby"
 )
 
-// standaloneError means that a node has no cluster.
-type standaloneError struct{ url string }
-
-// Error names the node, and the reason.
-func (e *standaloneError) Error() string {
-	return fmt.Sprintf("the node at %s is not in a cluster: it was started without --cluster.name", e.url)
-}
-
 // status requests the status of the cluster, or that of a standalone node.
 func (c *clusterClient) status(ctx context.Context, st *cluster.Status) error {
-	err := c.do(ctx, http.MethodGet, "cluster/status", nil, st)
-	if alone := (*standaloneError)(nil); !errors.As(err, &alone) {
+	err := c.Do(ctx, http.MethodGet, "cluster/status", nil, st)
+	if alone := (*cli.StandaloneError)(nil); !errors.As(err, &alone) {
 		return err
 	}
-	if c.do(ctx, http.MethodGet, "status/nodes", nil, st) == nil {
+	if c.Do(ctx, http.MethodGet, "status/nodes", nil, st) == nil {
 		return nil
 	}
 	return err
@@ -40,18 +33,18 @@ func printStandby(w io.Writer, s *cluster.Status, now time.Time) {
 	c := s.Standby
 	printRole(w, s, now)
 	for _, other := range c.Sites {
-		fmt.Fprintf(w, "The site at %s is %s.\n", escape(other.URL), roleText(other))
+		fmt.Fprintf(w, "The site at %s is %s.\n", cli.Escape(other.URL), roleText(other))
 	}
 	if line := phaseText(c); line != "" {
 		fmt.Fprintln(w, line)
 	} else if c.Error != "" && c.PrimaryDown == nil && (c.Active == nil || c.Active.OtherDown == nil) {
-		fmt.Fprintf(w, "The other site cannot be read: %s\n", escape(c.Error))
+		fmt.Fprintf(w, "The other site cannot be read: %s\n", cli.Escape(c.Error))
 	}
 	if c.Abandoned != "" {
-		fmt.Fprintf(w, "The last switch was abandoned, because %s.\n", escape(c.Abandoned))
+		fmt.Fprintf(w, "The last switch was abandoned, because %s.\n", cli.Escape(c.Abandoned))
 	}
 	for _, advice := range c.Advice {
-		fmt.Fprintln(w, escape(advice))
+		fmt.Fprintln(w, cli.Escape(advice))
 	}
 }
 
@@ -78,7 +71,7 @@ func termText(term uint64) string {
 
 func printRole(w io.Writer, s *cluster.Status, now time.Time) {
 	c := s.Standby
-	what, region := "cluster", escape(cmp.Or(c.Region, s.Region))
+	what, region := "cluster", cli.Escape(cmp.Or(c.Region, s.Region))
 	if s.Cluster == "" {
 		what = "node"
 	}
@@ -87,9 +80,9 @@ func printRole(w io.Writer, s *cluster.Status, now time.Time) {
 		return
 	}
 	if down := c.PrimaryDown; down != nil && down.Rejects {
-		fmt.Fprintf(w, "The primary %s.\n", escape(down.Describe()))
+		fmt.Fprintf(w, "The primary %s.\n", cli.Escape(down.Describe()))
 	} else if down != nil {
-		fmt.Fprintf(w, "The primary %s. If it is lost, run `barograph cluster promote` with the same --url.\n", escape(c.PrimaryDown.Describe()))
+		fmt.Fprintf(w, "The primary %s. If it is lost, run `barograph cluster promote` with the same --url.\n", cli.Escape(c.PrimaryDown.Describe()))
 	}
 	if !c.Promoted.IsZero() {
 		fmt.Fprintf(w, "This %s has been a primary of region %s since %s%s.\n", what, region, c.Promoted.Format(time.RFC3339), termText(c.Term))
@@ -97,7 +90,7 @@ func printRole(w io.Writer, s *cluster.Status, now time.Time) {
 	}
 	from := ""
 	if len(c.Follows) > 0 {
-		from = " (" + escape(strings.Join(c.Follows, ", ")) + ")"
+		from = " (" + cli.Escape(strings.Join(c.Follows, ", ")) + ")"
 	}
 	if c.Until.IsZero() && (c.Unmerged || c.Phase == string(standby.HandingOver)) {
 		fmt.Fprintf(w, "This %s was a primary of region %s%s, and keeps all of its samples.\n", what, region, from)
@@ -109,7 +102,7 @@ func printRole(w io.Writer, s *cluster.Status, now time.Time) {
 	}
 	older := ""
 	if c.BacklogSeconds > 0 {
-		older = fmt.Sprintf(", and has yet to copy or compare %s of history", backlogText(float64(c.BacklogSeconds)))
+		older = fmt.Sprintf(", and has yet to copy or compare %s of history", cli.BacklogText(float64(c.BacklogSeconds)))
 	}
 	fmt.Fprintf(w, "This %s is a standby of region %s%s. It has its samples up to %s (%s ago)%s.\n",
 		what, region, from, c.Until.Format(time.RFC3339), since(c.Until, now), older)

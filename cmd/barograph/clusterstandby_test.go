@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/cmd/barograph/cli"
 )
 
 func TestStatusOfAStandby(t *testing.T) {
@@ -42,7 +43,7 @@ func TestStatusOfASingleNodeStandby(t *testing.T) {
 	}))
 	defer server.Close()
 	var out, errs bytes.Buffer
-	require.Zero(t, run([]string{"cluster", "status", "--url=" + server.URL}, streams{out: &out, err: &errs}), errs.String())
+	require.Zero(t, run([]string{"cluster", "status", "--url=" + server.URL}, cli.Streams{Out: &out, Err: &errs}), errs.String())
 	require.Contains(t, out.String(), "This node is a standby of region shanghai (http://sh-1:11013). It has its samples up to "+until)
 	require.NotContains(t, out.String(), "replication factor")
 }

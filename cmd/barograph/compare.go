@@ -3,11 +3,13 @@ package main
 import (
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/alecthomas/kingpin/v2"
 	"github.com/prometheus/prometheus/promql/parser"
 
+	"github.com/barograph-db/barograph/cmd/barograph/cli"
 	"github.com/barograph-db/barograph/cmd/barograph/migrate/compare"
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/querier/selectors"
@@ -16,7 +18,7 @@ import (
 
 // compareFlags is the command line of compare.
 type compareFlags struct {
-	node, source        target
+	node, source        cli.Target
 	start, end          string
 	match, labels, drop []string
 	rules, dashboards   []string
@@ -28,8 +30,8 @@ type compareFlags struct {
 func compareCommand(app *kingpin.Application) command {
 	clause := app.Command("compare", "Compare the samples and query results of Barograph with those of another server, and exit with status 1 if they differ.")
 	f := &compareFlags{}
-	f.node.register(clause)
-	f.source.registerSource(clause)
+	f.node.Register(clause)
+	f.source.RegisterSource(clause)
 	clause.Flag("start", "Compare from this time on (RFC 3339, Unix seconds, or like -1h). Default: the source's oldest sample.").PlaceHolder("TIME").StringVar(&f.start)
 	clause.Flag("end", "Compare up to this time. Default: five minutes ago, since newer samples may still be on their way.").PlaceHolder("TIME").StringVar(&f.end)
 	clause.Flag("match", "Compare only the samples of the source's series that match this selector. Can be repeated.").PlaceHolder("SELECTOR").StringsVar(&f.match)
@@ -39,12 +41,12 @@ func compareCommand(app *kingpin.Application) command {
 	clause.Flag("dashboard", "Grafana dashboard whose queries are compared too. Can be repeated.").PlaceHolder("FILE").StringsVar(&f.dashboards)
 	clause.Flag("points", "Number of instants at which each query is evaluated.").Default(fmt.Sprint(compare.DefaultPoints)).IntVar(&f.points)
 	clause.Flag("format", "Output format: text or json.").Default("text").EnumVar(&f.format, "text", "json")
-	f.features = featureFlag(clause)
-	clause.Arg("source", "URL of the other server, without /api/v1: Prometheus, Mimir, VictoriaMetrics or Barograph.").Required().StringVar(&f.source.url)
+	f.features = cli.FeatureFlag(clause)
+	clause.Arg("source", "URL of the other server, without /api/v1: Prometheus, Mimir, VictoriaMetrics or Barograph.").Required().StringVar(&f.source.URL)
 	return command{clause: clause, run: f.run}
 }
 
-func (f *compareFlags) run(s streams) error {
+func (f *compareFlags) run(s cli.Streams) error {
 	opts, err := f.options()
 	if err != nil {
 		return err
@@ -52,17 +54,17 @@ func (f *compareFlags) run(s streams) error {
 	defer opts.Source.Client.CloseIdleConnections()
 	defer opts.Barograph.Client.CloseIdleConnections()
 
-	printer := compare.NewJSONPrinter(s.out)
+	printer := compare.NewJSONPrinter(s.Out)
 	if f.format == "text" {
-		printer = compare.NewTextPrinter(aboveBar{s.out})
+		printer = compare.NewTextPrinter(cli.AboveBar(s.Out))
 	}
-	if f.format == "text" || !isTerminal(s.out) { // A bar would overwrite the unfinished lines of JSON.
+	if f.format == "text" || !cli.IsTerminal(s.Out) { // A bar would overwrite the unfinished lines of JSON.
 		opts.Progress = func(total int64) (func(int64), func()) {
-			return showCount(s, total, "days and queries")
+			return cli.ShowCount(s, total, "days and queries")
 		}
 	}
 
-	ctx, stop := transferContext(clientMemoryLimit)
+	ctx, stop := cli.TransferContext(cli.MemoryLimit)
 	defer stop()
 	summary, err := compare.Run(ctx, opts, printer)
 	switch {
@@ -71,7 +73,7 @@ func (f *compareFlags) run(s streams) error {
 	case err != nil:
 		return fmt.Errorf("compare: %w", err)
 	case !summary.Agree:
-		return errSilent
+		return cli.ErrSilent
 	}
 	return nil
 }
@@ -79,16 +81,30 @@ func (f *compareFlags) run(s streams) error {
 // options validates the flags, and reads the files that they name.
 func (f *compareFlags) options() (o compare.Options, err error) {
 	// The flags that describe the import are validated as the import does.
-	imported, err := (&dirFlags{drop: f.drop, start: f.start, end: f.end}).options(f.labels)
+	o.DropLabels = f.drop
+	if err := cli.CheckDroppedLabels(f.drop); err != nil {
+		return o, err
+	}
+	if o.Labels, err = cli.ParseAddedLabels(f.labels); err != nil {
+		return o, err
+	}
+
+	start, err := cli.ParseMillis("start", f.start, math.MinInt64)
 	if err != nil {
 		return o, err
 	}
-	o.Labels, o.DropLabels = imported.Labels, imported.DropLabels
+	end, err := cli.ParseMillis("end", f.end, math.MaxInt64)
+	if err != nil {
+		return o, err
+	}
+	if start > end {
+		return o, errors.New("--start is after --end")
+	}
 	if f.start != "" {
-		o.Start = time.UnixMilli(imported.Span.Mint)
+		o.Start = time.UnixMilli(start)
 	}
 	if f.end != "" {
-		o.End = time.UnixMilli(imported.Span.Maxt)
+		o.End = time.UnixMilli(end)
 	}
 
 	if f.points < 1 {
@@ -124,7 +140,7 @@ func (f *compareFlags) queries(p parser.Parser) (all []compare.Query, _ error) {
 	}
 
 	for _, path := range f.dashboards {
-		text, err := textfile.Read(path, maxDashboardBytes)
+		text, err := textfile.Read(path, cli.MaxDashboardBytes)
 		if err != nil {
 			return nil, fmt.Errorf("--dashboard: %w", err)
 		}
@@ -146,10 +162,10 @@ func (f *compareFlags) queries(p parser.Parser) (all []compare.Query, _ error) {
 	return all, nil
 }
 
-func comparedServer(t *target) (compare.Server, error) {
-	client, err := t.client()
+func comparedServer(t *cli.Target) (compare.Server, error) {
+	client, err := t.Client()
 	if err != nil {
 		return compare.Server{}, err
 	}
-	return compare.Server{URL: client.URL, Client: client.HTTP, Tenant: t.tenant}, nil
+	return compare.Server{URL: client.URL, Client: client.HTTP, Tenant: t.Tenant}, nil
 }

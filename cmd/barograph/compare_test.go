@@ -9,6 +9,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/cmd/barograph/cli"
 )
 
 func TestCompareKeepsCredentialsApart(t *testing.T) {
@@ -31,10 +33,10 @@ func TestCompareKeepsCredentialsApart(t *testing.T) {
 		require.NotContains(t, out+errOut, "secret")
 	}
 
-	t.Setenv(envToken, "node-secret")
+	t.Setenv(cli.EnvToken, "node-secret")
 	compare("--tenant=a", "--url="+serve("Bearer node-secret", "a", ""), serve("", "", ""))
 
-	t.Setenv(envToken, "")
+	t.Setenv(cli.EnvToken, "")
 	t.Setenv("BAROGRAPH_SOURCE_TOKEN", "source-secret")
 	compare("--source.tenant=b", "--source.header=X-Key:secret", "--url="+serve("", "", ""), serve("Bearer source-secret", "b", "secret"))
 

@@ -7,6 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cmd/barograph/cli"
+	"github.com/barograph-db/barograph/cmd/barograph/config/promflags"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
@@ -14,7 +16,7 @@ import (
 func TestFishCompletion(t *testing.T) {
 	code, script, _ := do(fishFlag)
 	require.Zero(t, code)
-	_, commands := newApp(streams{})
+	_, commands := newApp(cli.Streams{}, promflags.Translation{})
 	for _, c := range commands {
 		for _, f := range c.clause.Model().Flags {
 			require.Regexp(t, `-n '__barograph_words -m `+c.clause.FullCommand()+`' -l (no-)?`+f.Name+" ", script)

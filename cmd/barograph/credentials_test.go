@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/cmd/barograph/cli"
 )
 
 const scalarAnswer = `{"status":"success","data":{"resultType":"scalar","result":[1,"1"]}}`
@@ -39,22 +41,22 @@ func TestCredentialPrecedence(t *testing.T) {
 		sent, fail string
 	}{
 		"none":                {},
-		"token":               {env: env{envToken: "env\n"}, sent: "Bearer env"},
-		"token file":          {env: env{envTokenFile: file}, sent: "Bearer file"},
-		"password":            {env: env{envUser: "a", envPassword: "b"}, sent: "a:b"},
-		"tenant":              {env: env{envTenant: "a"}, flag: "--tenant=b", sent: "b"},
-		"flag for the file":   {env: env{envToken: "env"}, flag: "--token-file=" + file, sent: "Bearer file"},
-		"flag for the URL":    {env: env{envURL: "wrong", envToken: "env"}, flag: "--url=" + withUser, sent: "u:hunter2"},
-		"configuration":       {env: env{envURL: withUser, envToken: "env"}, flag: config, sent: "Bearer config"},
-		"only TLS configured": {env: env{envToken: "env"}, flag: "--http.config.file=" + fileWith(t, "tls_config: {}"), sent: "Bearer env"},
-		"two kinds":           {env: env{envToken: "hunter2", envPassword: "hunter2"}, fail: "set only one of"},
-		"no user":             {env: env{envPassword: "hunter2"}, fail: "set both"},
-		"token as file":       {env: env{envTokenFile: "hunter2"}, fail: "BAROGRAPH_TOKEN_FILE must name a file"},
-		"invalid token":       {env: env{envToken: "hunter2\nx"}, fail: "invalid header"},
-		"invalid URL":         {env: env{envURL: "htp://u:hunter2@host"}, fail: `BAROGRAPH_URL: "htp://xxxxx@host"`},
+		"token":               {env: env{cli.EnvToken: "env\n"}, sent: "Bearer env"},
+		"token file":          {env: env{cli.EnvTokenFile: file}, sent: "Bearer file"},
+		"password":            {env: env{cli.EnvUser: "a", cli.EnvPassword: "b"}, sent: "a:b"},
+		"tenant":              {env: env{cli.EnvTenant: "a"}, flag: "--tenant=b", sent: "b"},
+		"flag for the file":   {env: env{cli.EnvToken: "env"}, flag: "--token-file=" + file, sent: "Bearer file"},
+		"flag for the URL":    {env: env{cli.EnvURL: "wrong", cli.EnvToken: "env"}, flag: "--url=" + withUser, sent: "u:hunter2"},
+		"configuration":       {env: env{cli.EnvURL: withUser, cli.EnvToken: "env"}, flag: config, sent: "Bearer config"},
+		"only TLS configured": {env: env{cli.EnvToken: "env"}, flag: "--http.config.file=" + fileWith(t, "tls_config: {}"), sent: "Bearer env"},
+		"two kinds":           {env: env{cli.EnvToken: "hunter2", cli.EnvPassword: "hunter2"}, fail: "set only one of"},
+		"no user":             {env: env{cli.EnvPassword: "hunter2"}, fail: "set both"},
+		"token as file":       {env: env{cli.EnvTokenFile: "hunter2"}, fail: "BAROGRAPH_TOKEN_FILE must name a file"},
+		"invalid token":       {env: env{cli.EnvToken: "hunter2\nx"}, fail: "invalid header"},
+		"invalid URL":         {env: env{cli.EnvURL: "htp://u:hunter2@host"}, fail: `BAROGRAPH_URL: "htp://xxxxx@host"`},
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Setenv(envURL, server)
+			t.Setenv(cli.EnvURL, server)
 			for k, v := range c.env {
 				t.Setenv(k, v)
 			}
@@ -69,7 +71,7 @@ func TestCredentialPrecedence(t *testing.T) {
 			require.Equal(t, c.sent, got.Load())
 		})
 	}
-	require.Equal(t, " --url="+server, (&target{url: withUser}).flags())
+	require.Equal(t, " --url="+server, (&clusterClient{Target: &cli.Target{URL: withUser}}).flags())
 }
 
 // Another port of the same host is another server.
@@ -85,7 +87,7 @@ func TestRedirectDropsCredentials(t *testing.T) {
 		http.Redirect(w, r, other, http.StatusTemporaryRedirect)
 	}))
 	defer server.Close()
-	t.Setenv(envToken, "secret")
+	t.Setenv(cli.EnvToken, "secret")
 	code, _, errOut := do("rules", "list", "--url="+server.URL, "--http.config.file="+fileWith(t, "http_headers: {X-Key: {secrets: [key]}}"))
 	require.Equal(t, 1, code)
 	require.Equal(t, "Bearer secretkey", first.Load())

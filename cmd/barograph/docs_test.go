@@ -7,6 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cmd/barograph/cli"
+	"github.com/barograph-db/barograph/cmd/barograph/config/promflags"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
@@ -15,7 +17,7 @@ func TestDocsOfFlags(t *testing.T) {
 	testenv.NoRace(t)
 	text, err := os.ReadFile("../../docs/reference/configuration.md")
 	require.NoError(t, err)
-	_, commands := newApp(streams{out: io.Discard, err: io.Discard})
+	_, commands := newApp(cli.Streams{Out: io.Discard, Err: io.Discard}, promflags.Translation{})
 	require.Equal(t, "serve", commands[0].clause.FullCommand())
 	for _, f := range commands[0].clause.Model().Flags {
 		require.Contains(t, string(text), "| `--"+f.Name+"` |", "docs/reference/configuration.md lacks --%s", f.Name)

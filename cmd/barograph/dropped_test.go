@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/loopback"
+	"github.com/barograph-db/barograph/cmd/barograph/cli"
 )
 
 const (
@@ -32,7 +33,7 @@ func TestImportsCountDroppedSamples(t *testing.T) {
 	}
 
 	// The import of a directory sends its exemplars by remote write.
-	node, err := newRulesNode(&target{url: p.url})
+	node, err := newRulesNode(&cli.Target{URL: p.url})
 	require.NoError(t, err)
 	defer node.client.HTTP.CloseIdleConnections()
 	now := time.Now().UnixMilli()

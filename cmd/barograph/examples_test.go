@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cmd/barograph/cli"
 	"github.com/barograph-db/barograph/ruler/rules"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
@@ -51,7 +52,7 @@ func TestExamples(t *testing.T) {
 // The tests of the examples make each alert fire.
 func TestExamplesAreTested(t *testing.T) {
 	for _, name := range []string{"node", "alertmanager", "flink", "barograph"} {
-		groups, err := readRuleFile(examples+name+".alerts.yml", "", rules.Options{})
+		groups, err := cli.ReadRuleFile(examples+name+".alerts.yml", "", rules.Options{})
 		require.NoError(t, err)
 		text, err := os.ReadFile(examples + name + "_test.yml")
 		require.NoError(t, err)

@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/api"
 	"github.com/prometheus/common/model"
 
+	"github.com/barograph-db/barograph/cmd/barograph/cli"
 	"github.com/barograph-db/barograph/querier/explain"
 )
 
@@ -44,32 +45,32 @@ func (c *explainedClient) Do(ctx context.Context, req *http.Request) (*http.Resp
 }
 
 // printPlan prints how the query would run.
-func (c *explainedClient) printPlan(s streams, format string) error {
+func (c *explainedClient) printPlan(s cli.Streams, format string) error {
 	if c.plan == nil {
 		return errors.New("query: the server does not plan queries without running them")
 	}
 	if format == "json" {
-		return printJSON(s.out, c.plan)
+		return cli.PrintJSON(s.Out, c.plan)
 	}
-	_, err := fmt.Fprint(s.out, c.plan)
+	_, err := fmt.Fprint(s.Out, c.plan)
 	return err
 }
 
 // print prints an answer with its explanation. In JSON they are one document. Otherwise they are separate, so that the
 // table or the CSV stays valid.
-func (c *explainedClient) print(s streams, v model.Value, format string) error {
+func (c *explainedClient) print(s cli.Streams, v model.Value, format string) error {
 	if c.explanation == nil {
 		return errors.New("query: the server does not explain its answers")
 	}
 	if format == "json" {
-		return printJSON(s.out, queryResponse{ResultType: v.Type().String(), Result: v, Explain: c.explanation})
+		return cli.PrintJSON(s.Out, queryResponse{ResultType: v.Type().String(), Result: v, Explain: c.explanation})
 	}
-	if err := printValue(s.out, v, format); err != nil {
+	if err := printValue(s.Out, v, format); err != nil {
 		return err
 	}
-	to := s.out
-	if format == csvFormat || format == rawCSVFormat {
-		to = s.err
+	to := s.Out
+	if format == cli.CSVFormat || format == cli.RawCSVFormat {
+		to = s.Err
 	}
 	_, err := fmt.Fprintf(to, "\n%s", c.explanation)
 	return err

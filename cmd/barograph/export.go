@@ -6,6 +6,7 @@ import (
 
 	"github.com/alecthomas/kingpin/v2"
 
+	"github.com/barograph-db/barograph/cmd/barograph/cli"
 	"github.com/barograph-db/barograph/cmd/barograph/migrate/export"
 )
 
@@ -14,7 +15,7 @@ const exportMemoryLimit = 320 << 20
 
 // exporter is the command export.
 type exporter struct {
-	target     target
+	target     cli.Target
 	opts       export.Options
 	start, end string
 }
@@ -22,7 +23,7 @@ type exporter struct {
 func exportCommand(app *kingpin.Application) command {
 	var c exporter
 	clause := app.Command("export", "Write the samples of a running server as Prometheus blocks. Run it again to continue after an interruption.")
-	c.target.register(clause)
+	c.target.Register(clause)
 	clause.Flag("match", "Export only the series that match this selector. Can be repeated.").PlaceHolder("SELECTOR").StringsVar(&c.opts.Selectors)
 	clause.Flag("start", "Export only samples from this time on (RFC 3339, Unix seconds, or like -1h).").PlaceHolder("TIME").StringVar(&c.start)
 	clause.Flag("end", "Export only samples up to this time (RFC 3339, Unix seconds, or like -1h). Default: the time of the first run.").
@@ -34,23 +35,23 @@ func exportCommand(app *kingpin.Application) command {
 	return command{clause: clause, run: c.run}
 }
 
-func (c *exporter) run(s streams) (err error) {
+func (c *exporter) run(s cli.Streams) (err error) {
 	opts := c.opts
-	opts.Out = s.out
+	opts.Out = s.Out
 	if opts.Start, err = parseExportTime("start", c.start); err != nil {
 		return err
 	}
 	if opts.End, err = parseExportTime("end", c.end); err != nil {
 		return err
 	}
-	client, err := c.target.client()
+	client, err := c.target.Client()
 	if err != nil {
 		return err
 	}
 	defer client.HTTP.CloseIdleConnections()
 	opts.URL, opts.Client = client.URL, client.HTTP
 
-	ctx, stop := transferContext(exportMemoryLimit)
+	ctx, stop := cli.TransferContext(exportMemoryLimit)
 	defer stop()
 
 	if err := export.Run(ctx, opts); err != nil {
@@ -64,5 +65,5 @@ func parseExportTime(flag, s string) (time.Time, error) {
 	if s == "" {
 		return time.Time{}, nil
 	}
-	return parseTime(flag, s, time.Now())
+	return cli.ParseTime(flag, s, time.Now())
 }

@@ -9,11 +9,9 @@ import (
 
 	"github.com/alecthomas/kingpin/v2"
 
+	"github.com/barograph-db/barograph/cmd/barograph/cli"
 	"github.com/barograph-db/barograph/cmd/barograph/config/promflags"
 )
-
-// stdin is the standard input as the name of a file.
-const stdin = "/dev/stdin"
 
 // nameStdin replaces - by the name of the standard input, since kingpin takes a single - for an empty argument.
 func nameStdin(args []string) []string {
@@ -23,7 +21,7 @@ func nameStdin(args []string) []string {
 		case "--":
 			return args
 		case "-":
-			args[i] = stdin
+			args[i] = cli.Stdin
 		}
 	}
 	return args
@@ -31,7 +29,7 @@ func nameStdin(args []string) []string {
 
 // complaint explains an error in the command line, and names the command's help.
 func complaint(args []string, err error) string {
-	app, _ := newApp(streams{})
+	app, _ := newApp(cli.Streams{}, promflags.Translation{})
 	line, _ := app.ParseContext(args) // err is this call's error.
 	help := "barograph"
 	if line != nil && line.SelectedCommand != nil {

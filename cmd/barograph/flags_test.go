@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cmd/barograph/cli"
 	"github.com/barograph-db/barograph/cmd/barograph/config/promflags"
 )
 
@@ -37,12 +38,12 @@ func TestComplaintsAboutFlags(t *testing.T) {
 
 // The list of Prometheus' flags that serve lacks has none that it has.
 func TestPrometheusFlagsAreNotOurs(t *testing.T) {
-	app, _ := newApp(streams{})
+	app, _ := newApp(cli.Streams{}, promflags.Translation{})
 	for _, f := range app.GetCommand("serve").Model().Flags {
 		require.Empty(t, promflags.Advice(f.Name), f.Name)
 	}
 }
 
 func TestStandardInputHasAName(t *testing.T) {
-	require.Equal(t, []string{"import", stdin, "--url=-", "--", "-"}, nameStdin([]string{"import", "-", "--url=-", "--", "-"}))
+	require.Equal(t, []string{"import", cli.Stdin, "--url=-", "--", "-"}, nameStdin([]string{"import", "-", "--url=-", "--", "-"}))
 }

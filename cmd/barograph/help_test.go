@@ -11,12 +11,14 @@ import (
 	"github.com/alecthomas/kingpin/v2"
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cmd/barograph/cli"
+	"github.com/barograph-db/barograph/cmd/barograph/config/promflags"
 	"github.com/barograph-db/barograph/storage/storagetest/golden"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 func TestHelpHasSections(t *testing.T) {
-	_, commands := newApp(streams{out: io.Discard, err: io.Discard})
+	_, commands := newApp(cli.Streams{Out: io.Discard, Err: io.Discard}, promflags.Translation{})
 
 	_, overview, _ := do("--help")
 	require.Regexp(t, `\nBackups:\n +restore +Restore a backup`, overview)
@@ -41,7 +43,7 @@ func TestDocsOfCommands(t *testing.T) {
 
 A command exits with 0 if it succeeds, with 1 if it fails, and with 2 if its command line is wrong. ` + "`barograph COMMAND --help`" + ` prints the same information as this page.
 `)
-	app, _ := newApp(streams{out: io.Discard, err: io.Discard})
+	app, _ := newApp(cli.Streams{Out: io.Discard, Err: io.Discard}, promflags.Translation{})
 
 	page.WriteString("\n## Connection flags\n\n| Flag | Description |\n|---|---|\n")
 	var connection []string

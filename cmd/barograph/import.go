@@ -11,10 +11,10 @@ import (
 	"os/signal"
 	"path/filepath"
 	"strings"
-	"time"
 
 	"github.com/alecthomas/kingpin/v2"
 
+	"github.com/barograph-db/barograph/cmd/barograph/cli"
 	"github.com/barograph-db/barograph/cmd/barograph/cli/apiclient"
 	"github.com/barograph-db/barograph/cmd/barograph/migrate/dirimport"
 	"github.com/barograph-db/barograph/ingest/bulk"
@@ -25,7 +25,7 @@ import (
 func importCommand(app *kingpin.Application) command {
 	clause := app.Command("import", "Import samples from a file in the Prometheus text format or OpenMetrics, from Barograph or Prometheus data directories, or from a running server.")
 	var (
-		t      target
+		t      cli.Target
 		paths  []string
 		format string
 		extra  []string
@@ -34,7 +34,7 @@ func importCommand(app *kingpin.Application) command {
 
 		allowMissing bool
 	)
-	t.register(clause)
+	t.Register(clause)
 	clause.Flag("format", "Format of the file: auto, text or openmetrics. With auto, a name with .om or .openmetrics means OpenMetrics, and otherwise the content decides.").
 		Default("auto").EnumVar(&format, "auto", "text", "openmetrics")
 	clause.Flag("label", "Label to add to every series. Can be repeated.").PlaceHolder("NAME=VALUE").StringsVar(&extra)
@@ -45,8 +45,8 @@ func importCommand(app *kingpin.Application) command {
 		"Use - for standard input. Instead of a file, give one or more directories: snapshots, Thanos blocks, or the data directories of stopped "+
 		"Barograph or Prometheus servers. Or give the URL of a running Barograph, Prometheus, Mimir, Cortex or VictoriaMetrics.").
 		Required().StringsVar(&paths)
-	return command{clause: clause, run: func(s streams) error {
-		defer t.remindOfOtherSite(s)
+	return command{clause: clause, run: func(s cli.Streams) error {
+		defer t.RemindOfOtherSite(s)
 		kind, err := kindOfInput(paths)
 		switch {
 		case err != nil:
@@ -126,8 +126,8 @@ func remaining(f *os.File) int64 {
 }
 
 // request returns the request that sends the file.
-func (u upload) request(ctx context.Context, t *target, body io.Reader, size int64) (*http.Request, error) {
-	base, err := t.base()
+func (u upload) request(ctx context.Context, t *cli.Target, body io.Reader, size int64) (*http.Request, error) {
+	base, err := t.BaseURL()
 	if err != nil {
 		return nil, err
 	}
@@ -150,7 +150,7 @@ func (u upload) request(ctx context.Context, t *target, body io.Reader, size int
 	return req, nil
 }
 
-func importFile(s streams, t *target, u upload) error {
+func importFile(s cli.Streams, t *cli.Target, u upload) error {
 	err := uploadFile(s, t, u)
 	if info, statErr := os.Stat(u.path); errors.Is(err, errProxyLimit) && u.path != "-" && statErr == nil && info.Mode().IsRegular() {
 		u.inParts = true
@@ -170,7 +170,7 @@ func (u upload) send(client *apiclient.Client, req *http.Request) (*apiclient.Re
 	return resp, err
 }
 
-func uploadFile(s streams, t *target, u upload) error {
+func uploadFile(s cli.Streams, t *cli.Target, u upload) error {
 	file, err := textfile.Open(u.path)
 	if err != nil {
 		return fmt.Errorf("import: %w", err)
@@ -179,8 +179,8 @@ func uploadFile(s streams, t *target, u upload) error {
 	size := remaining(file)
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
-	p := &progress{r: file, total: size, start: time.Now()}
-	body := bufio.NewReader(p)
+	p := cli.NewProgress(size, cli.SizeText)
+	body := bufio.NewReader(io.TeeReader(file, p))
 	if start, _ := body.Peek(groupsHead); isGroups(start) && u.format == "auto" {
 		if len(u.labels) > 0 {
 			return errors.New("--label does not work with the groups of a Pushgateway")
@@ -205,7 +205,7 @@ func uploadFile(s streams, t *target, u upload) error {
 	if compression := textfile.Compression(head); compression != "" {
 		req.Header.Set("Content-Encoding", compression)
 	}
-	client, err := t.client()
+	client, err := t.Client()
 	if err != nil {
 		return err
 	}
@@ -214,13 +214,13 @@ func uploadFile(s streams, t *target, u upload) error {
 		return fmt.Errorf("import: %w", err)
 	}
 
-	endBar := p.show(s.err)
+	endBar := p.Show(s.Err)
 	resp, err := u.send(client, req)
 	endBar()
 	if err != nil && resp != nil {
 		err = fmt.Errorf("read the answer: %w", err)
 	}
-	defer limitMemory(clientMemoryLimit)()
+	defer cli.LimitMemory(cli.MemoryLimit)()
 	result, chunksErr := chunks.finish(ctx, s, err == nil && resp.OK())
 	if err == nil && (resp.OK() || !errors.Is(chunksErr, errEndedEarly)) {
 		err = chunksErr
@@ -232,7 +232,7 @@ func uploadFile(s streams, t *target, u upload) error {
 		return fmt.Errorf("import: %w", err)
 	}
 	if !apiclient.Denied(resp.StatusCode) {
-		fmt.Fprintf(s.out, "sent %s in %s\n", size10(p.sent.Load()), time.Since(p.start).Round(time.Millisecond))
+		fmt.Fprintf(s.Out, "sent %s in %s\n", cli.SizeText(p.Done.Load()), p.Elapsed())
 	}
 	err = reportImport(s, resp, result)
 	if err == nil {
@@ -242,11 +242,11 @@ func uploadFile(s streams, t *target, u upload) error {
 }
 
 // reportLeftOut fails a command if the server has left out samples that it had accepted, unless the user allows that.
-func reportLeftOut(s streams, command string, result bulk.Result, allowMissing bool) error {
+func reportLeftOut(s cli.Streams, command string, result bulk.Result, allowMissing bool) error {
 	var errs []error
 	for _, reason := range dirimport.DescribeLeftOut(result) {
 		if allowMissing {
-			fmt.Fprintf(s.err, "warning: the %s lacks %s\n", command, reason)
+			fmt.Fprintf(s.Err, "warning: the %s lacks %s\n", command, reason)
 		} else {
 			errs = append(errs, fmt.Errorf("%s: the server has left out %s. Add --allow-missing to keep what the server has", command, reason))
 		}
@@ -270,20 +270,20 @@ type importRejection struct {
 }
 
 // reportImport prints how many samples were stored and rejected, as text and as chunks, and fails if the server reports an error.
-func reportImport(s streams, resp *apiclient.Response, chunks bulk.Result) error {
+func reportImport(s cli.Streams, resp *apiclient.Response, chunks bulk.Result) error {
 	r, err := apiclient.Decode[importCounts](resp.Body)
 	if err != nil {
 		return fmt.Errorf("import: the server answered %s: %s", resp.Status, resp.Text())
 	}
-	fmt.Fprintf(s.out, "stored %s of %s\n", counted(r.Data.Samples+chunks.Stored(), "sample"), counted(r.Data.Lines, "line"))
-	printDropped(s.out, r.Data.Dropped, "sample")
+	fmt.Fprintf(s.Out, "stored %s of %s\n", cli.Counted(r.Data.Samples+chunks.Stored(), "sample"), cli.Counted(r.Data.Lines, "line"))
+	printDropped(s.Out, r.Data.Dropped, "sample")
 	told := false // in the list already
 	for _, rej := range r.Data.Rejected {
 		told = told || strings.Contains(r.Error, rej.First)
-		fmt.Fprintf(s.err, "barograph: the server rejected %d samples: %s: %s: %s\n", rej.Samples, rej.ID, rej.Message, rej.First)
+		fmt.Fprintf(s.Err, "barograph: the server rejected %d samples: %s: %s: %s\n", rej.Samples, rej.ID, rej.Message, rej.First)
 	}
 	for _, rej := range chunks.Rejected {
-		fmt.Fprintf(s.err, "barograph: the server rejected %d samples: %s: %s: %s\n", rej.Samples, rej.ID, rej.Message, rej.First)
+		fmt.Fprintf(s.Err, "barograph: the server rejected %d samples: %s: %s: %s\n", rej.Samples, rej.ID, rej.Message, rej.First)
 	}
 	switch {
 	case resp.OK() && len(chunks.Rejected) > 0:

@@ -10,6 +10,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/barograph-db/barograph/cmd/barograph/cli"
 	"github.com/barograph-db/barograph/cmd/barograph/cli/apiclient"
 	"github.com/barograph-db/barograph/cmd/barograph/migrate/dirimport"
 	"github.com/barograph-db/barograph/ingest/bulk"
@@ -48,7 +49,7 @@ func newTextChunks(req *http.Request, client *apiclient.Client, u upload) (*text
 
 	c := &textChunks{client: bulk.NewClient(base, client.HTTP)}
 	c.target, c.describeErr = c.client.Describe(req.Context())
-	if isDenied(c.describeErr) && !u.allowMissing { // Both endpoints need the same role.
+	if cli.IsDenied(c.describeErr) && !u.allowMissing { // Both endpoints need the same role.
 		return nil, c.describeErr
 	}
 	if !c.target.TextAsChunks && !c.target.ChecksReceived {
@@ -117,7 +118,7 @@ func (c *textChunks) filter(f *textimport.Filter, to io.Writer) error {
 
 // finish sends the samples if the whole text has been read, and frees them. The upload must have ended. The result counts the old
 // samples, and what is left out of all.
-func (c *textChunks) finish(ctx context.Context, s streams, uploadSucceeded bool) (result bulk.Result, err error) {
+func (c *textChunks) finish(ctx context.Context, s cli.Streams, uploadSucceeded bool) (result bulk.Result, err error) {
 	if c.rest == nil {
 		return result, nil
 	}
@@ -135,7 +136,7 @@ func (c *textChunks) finish(ctx context.Context, s streams, uploadSucceeded bool
 		return result, err
 	}
 
-	add, finish := showCount(s, -1, "samples")
+	add, finish := cli.ShowCount(s, -1, "samples")
 	defer finish()
 	result, err = c.old.Send(ctx, c.client, bulk.SenderOptions{Progress: add})
 
@@ -150,7 +151,7 @@ func (c *textChunks) finish(ctx context.Context, s streams, uploadSucceeded bool
 
 // verify follows an upload that has succeeded. It returns an error if the server's size limit has no room for the samples, or if
 // they could not be checked and the user does not allow that.
-func (c *textChunks) verify(ctx context.Context, s streams, allowMissing bool) error {
+func (c *textChunks) verify(ctx context.Context, s cli.Streams, allowMissing bool) error {
 	if err := c.client.CheckSizeLimit(ctx); err != nil {
 		return fmt.Errorf("import: %w", err)
 	}
@@ -162,6 +163,6 @@ func (c *textChunks) verify(ctx context.Context, s streams, allowMissing bool) e
 	if !allowMissing {
 		return fmt.Errorf("import: %s. Run the import again, or add --allow-missing to accept that", text)
 	}
-	fmt.Fprintln(s.err, "warning:", text)
+	fmt.Fprintln(s.Err, "warning:", text)
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"net/http"
 	"slices"
 	"strings"
@@ -14,6 +15,7 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/barograph-db/barograph/cmd/barograph/cli"
 	"github.com/barograph-db/barograph/cmd/barograph/cli/apiclient"
 	"github.com/barograph-db/barograph/cmd/barograph/migrate/dirimport"
 	"github.com/barograph-db/barograph/storage/base/httpretry"
@@ -85,15 +87,10 @@ func firstSet(flags []namedFlag) string {
 }
 
 // options validates the flags, including the values of --label.
-func (f *dirFlags) options(extra []string) (o dirimport.Options, _ error) {
+func (f *dirFlags) options(extra []string) (o dirimport.Options, err error) {
 	o.DropLabels, o.KeepBounds, o.SamplesOnly = f.drop, f.keepBounds, f.samplesOnly
-	for _, name := range f.drop {
-		if name == model.MetricNameLabel {
-			return o, errors.New("--drop-label: the metric name cannot be dropped")
-		}
-		if name == "" || strings.ContainsAny(name, "=,") {
-			return o, fmt.Errorf("--drop-label: %q is not a label name; repeat the flag for each name", name)
-		}
+	if err := cli.CheckDroppedLabels(f.drop); err != nil {
+		return o, err
 	}
 	o.TenantLabel, o.ExportLabels, o.MergeSources = f.tenantLabel, f.exportLabels, f.mergeSources
 	if name := f.tenantLabel; name != "" {
@@ -105,33 +102,20 @@ func (f *dirFlags) options(extra []string) (o dirimport.Options, _ error) {
 			return o, fmt.Errorf("--tenant-label: %q must not also be dropped or set", name)
 		}
 	}
-	added := map[string]string{}
-	for _, l := range extra {
-		name, value, _ := strings.Cut(l, "=")
-		switch {
-		case !model.UTF8Validation.IsValidLabelName(name) || value == "" || !model.LabelValue(value).IsValid():
-			return o, fmt.Errorf("--label: %q is not name=value", l)
-		case name == model.MetricNameLabel:
-			return o, errors.New("--label: the metric name cannot be replaced")
-		case added[name] != "":
-			return o, fmt.Errorf("--label: %q is given twice", name)
-		}
-		added[name] = value
+	if o.Labels, err = cli.ParseAddedLabels(extra); err != nil {
+		return o, err
 	}
-	o.Labels = labels.FromMap(added)
 
-	span, resume := series.Always(), int64(0)
-	for _, flag := range []struct {
-		name, text string
-		to         *int64
-	}{{"start", f.start, &span.Mint}, {"end", f.end, &span.Maxt}, {"resume", f.resume, &resume}} {
-		if flag.text != "" {
-			t, err := parseTime(flag.name, flag.text, time.Now())
-			if err != nil {
-				return o, err
-			}
-			*flag.to = t.UnixMilli()
-		}
+	var span series.Span
+	if span.Mint, err = cli.ParseMillis("start", f.start, math.MinInt64); err != nil {
+		return o, err
+	}
+	if span.Maxt, err = cli.ParseMillis("end", f.end, math.MaxInt64); err != nil {
+		return o, err
+	}
+	resume, err := cli.ParseMillis("resume", f.resume, 0)
+	if err != nil {
+		return o, err
 	}
 	if span.Mint > span.Maxt {
 		return o, errors.New("--start is after --end")
@@ -146,25 +130,25 @@ func (f *dirFlags) options(extra []string) (o dirimport.Options, _ error) {
 }
 
 // importDirs sends the data directories of Barograph or Prometheus in opts.Paths, or the samples of opts.Source.
-func importDirs(s streams, t *target, opts dirimport.Options) error {
+func importDirs(s cli.Streams, t *cli.Target, opts dirimport.Options) error {
 	node, err := newRulesNode(t)
 	if err != nil {
 		return err
 	}
 	defer func() { // Chunks are not relabeled, but what is sent by remote write is.
-		printDropped(s.out, node.droppedSamples.Load(), "sample")
-		printDropped(s.out, node.droppedExemplars.Load(), "exemplar")
+		printDropped(s.Out, node.droppedSamples.Load(), "sample")
+		printDropped(s.Out, node.droppedExemplars.Load(), "exemplar")
 	}()
 
 	opts.Server = importServer(node)
-	opts.Out, opts.Err = s.out, aboveBar{s.err}
-	if isTerminal(s.err) {
+	opts.Out, opts.Err = s.Out, cli.AboveBar(s.Err)
+	if cli.IsTerminal(s.Err) {
 		opts.Pause = warningPause
 	}
 	opts.Progress = func(total int64) (func(int64), func()) {
-		return showCount(s, total, "samples")
+		return cli.ShowCount(s, total, "samples")
 	}
-	ctx, stop := transferContext(clientMemoryLimit)
+	ctx, stop := cli.TransferContext(cli.MemoryLimit)
 	defer stop()
 	if err := dirimport.Run(ctx, opts); err != nil {
 		return fmt.Errorf("import: %w", err)

@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/prometheus/tsdb"
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cmd/barograph/cli"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
@@ -94,7 +95,7 @@ func (p *process) valuesAt(query string, at time.Time) (values []string) {
 
 func (p *process) remoteWrite(all ...prompb.TimeSeries) {
 	p.t.Helper()
-	node, err := newRulesNode(&target{url: p.url})
+	node, err := newRulesNode(&cli.Target{URL: p.url})
 	require.NoError(p.t, err)
 	require.NoError(p.t, node.write(p.t.Context(), all))
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 
+	"github.com/barograph-db/barograph/cmd/barograph/cli"
 	"github.com/barograph-db/barograph/cmd/barograph/cli/apiclient"
 	"github.com/barograph-db/barograph/ingest/intake"
 	"github.com/barograph-db/barograph/storage/base/httpretry"
@@ -81,7 +82,7 @@ var errPushedSince = errors.New("the server has a newer push")
 
 // importGroups pushes the groups of a Pushgateway to the server. It reports groups that fail, and continues with the
 // others.
-func importGroups(s streams, t *target, text []byte) error {
+func importGroups(s cli.Streams, t *cli.Target, text []byte) error {
 	if len(text) > maxGroupsFile {
 		return fmt.Errorf("import: the file has more than %d bytes", maxGroupsFile)
 	}
@@ -98,7 +99,7 @@ func importGroups(s streams, t *target, text []byte) error {
 	} else if err != nil {
 		return fmt.Errorf("import: read a Pushgateway's groups: %w", err)
 	}
-	client, err := t.client()
+	client, err := t.Client()
 	if err != nil {
 		return err
 	}
@@ -118,17 +119,17 @@ func importGroups(s streams, t *target, text []byte) error {
 			pushed++
 		case errors.Is(err, errPushedSince):
 			newer++
-		case isDenied(err):
+		case cli.IsDenied(err):
 			return fmt.Errorf("import: %w", err)
 		default:
 			failed++
-			fmt.Fprintf(s.err, "barograph: group %v: %v\n", g.labels, err)
+			fmt.Fprintf(s.Err, "barograph: group %v: %v\n", g.labels, err)
 		}
 	}
-	fmt.Fprintf(s.out, "pushed %d groups\n", pushed)
-	printDropped(s.out, dropped, "sample")
+	fmt.Fprintf(s.Out, "pushed %d groups\n", pushed)
+	printDropped(s.Out, dropped, "sample")
 	if newer > 0 {
-		fmt.Fprintf(s.out, "skipped %d groups that have a newer push on the server\n", newer)
+		fmt.Fprintf(s.Out, "skipped %d groups that have a newer push on the server\n", newer)
 	}
 	if failed > 0 {
 		return fmt.Errorf("import: %d groups were not pushed", failed)

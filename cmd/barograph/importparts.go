@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/barograph-db/barograph/cmd/barograph/cli"
 	"github.com/barograph-db/barograph/cmd/barograph/cli/apiclient"
 	"github.com/barograph-db/barograph/ingest/textimport"
 	"github.com/barograph-db/barograph/storage/base/backoff"
@@ -74,7 +75,7 @@ func sendInParts(client *apiclient.Client, req *http.Request) (*apiclient.Respon
 		return nil
 	})
 	if err != nil && !errors.Is(err, errPartRefused) {
-		return nil, fmt.Errorf("after %s: %w", counted(total.Data.Samples, "sample"), err)
+		return nil, fmt.Errorf("after %s: %w", cli.Counted(total.Data.Samples, "sample"), err)
 	}
 	worst.Body, err = json.Marshal(total)
 	return worst, err

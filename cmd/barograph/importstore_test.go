@@ -20,6 +20,7 @@ import (
 	"github.com/prometheus/prometheus/tsdb/tsdbutil"
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cmd/barograph/cli"
 	"github.com/barograph-db/barograph/storage"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
@@ -66,7 +67,7 @@ func TestImportDataDirectory(t *testing.T) {
 	for i := range sent[0].Samples {
 		sent[0].Samples[i] = prompb.Sample{Timestamp: now - int64(i)*100, Value: float64(i)}
 	}
-	node, err := newRulesNode(&target{url: from.url})
+	node, err := newRulesNode(&cli.Target{URL: from.url})
 	require.NoError(t, err)
 	require.NoError(t, node.write(t.Context(), sent))
 	symbols := writev2.NewSymbolTable()
@@ -87,7 +88,7 @@ func TestImportDataDirectory(t *testing.T) {
 			require.Contains(t, out, "metric", q)
 			answers = append(answers, out)
 		}
-		node, err := newRulesNode(&target{url: p.url})
+		node, err := newRulesNode(&cli.Target{URL: p.url})
 		require.NoError(t, err)
 		client, err := node.client.Prometheus()
 		require.NoError(t, err)

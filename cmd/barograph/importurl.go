@@ -6,12 +6,13 @@ import (
 	"github.com/alecthomas/kingpin/v2"
 	"github.com/alecthomas/units"
 
+	"github.com/barograph-db/barograph/cmd/barograph/cli"
 	"github.com/barograph-db/barograph/cmd/barograph/migrate/urlsource"
 )
 
 // urlFlags are the flags of import that apply only to a running server.
 type urlFlags struct {
-	source       target
+	source       cli.Target
 	match        []string
 	rate         units.Base2Bytes
 	keepExternal bool
@@ -25,7 +26,7 @@ func (f *urlFlags) register(clause *kingpin.CmdClause) {
 	clause.Flag("keep-external-labels", "For a URL: keep the external labels that Prometheus adds to its series; --no-keep-external-labels removes them. Default: keep those with which the server has these series. "+
 		"For a directory, --no-keep-external-labels imports its series even if the server has them with further labels.").
 		IsSetByUser(&f.choseExternal).BoolVar(&f.keepExternal)
-	f.source.registerSource(clause)
+	f.source.RegisterSource(clause)
 }
 
 // used returns the name of a flag that is set and means nothing for a directory, or "".
@@ -33,10 +34,10 @@ func (f *urlFlags) used() string {
 	return firstSet([]namedFlag{
 		{"match", len(f.match) > 0},
 		{"rate", f.rate != 0},
-		{"source.token-file", f.source.tokenFile != ""},
-		{"source.tenant", f.source.tenant != ""},
-		{"source.header", len(f.source.headers) > 0},
-		{"source.http.config.file", f.source.configFile != ""},
+		{"source.token-file", f.source.TokenFile != ""},
+		{"source.tenant", f.source.Tenant != ""},
+		{"source.header", len(f.source.Headers) > 0},
+		{"source.http.config.file", f.source.ConfigFile != ""},
 	})
 }
 
@@ -45,18 +46,18 @@ func (f *urlFlags) options(address string) (*urlsource.Options, error) {
 	if f.rate < 0 {
 		return nil, fmt.Errorf("--rate: %s is negative", f.rate)
 	}
-	selectors, err := parseSelectors(f.match)
+	selectors, err := cli.ParseSelectors(f.match)
 	if err != nil {
 		return nil, err
 	}
 
-	f.source.url = address
-	client, err := f.source.client()
+	f.source.URL = address
+	client, err := f.source.Client()
 	if err != nil {
 		return nil, err
 	}
 	return &urlsource.Options{
-		URL: client.URL, Client: client.HTTP, Tenant: f.source.tenant,
+		URL: client.URL, Client: client.HTTP, Tenant: f.source.Tenant,
 		Selectors: selectors, KeepExternalLabels: f.keepExternal, BytesPerSecond: int64(f.rate),
 	}, nil
 }

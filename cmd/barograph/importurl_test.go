@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/cmd/barograph/cli"
 )
 
 // watchedBy returns the URL of a proxy for a node. It shows each request to watch, which may respond itself by returning true.
@@ -108,8 +110,8 @@ func TestImportKeepsTheCredentialsOfTwoServersApart(t *testing.T) {
 		return true
 	})
 
-	t.Setenv(envToken, "ours")
-	t.Setenv(envTenant, "our-tenant")
+	t.Setenv(cli.EnvToken, "ours")
+	t.Setenv(cli.EnvTenant, "our-tenant")
 	imports := func(args ...string) {
 		code, _, errOut := do(append([]string{"import", "--url=" + target, "--match=other", fmt.Sprint("--start=", daysAgo(2).Unix())}, args...)...)
 		require.Zero(t, code, errOut)

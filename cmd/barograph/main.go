@@ -12,6 +12,7 @@ import (
 	"github.com/alecthomas/kingpin/v2"
 	"github.com/prometheus/common/version"
 
+	"github.com/barograph-db/barograph/cmd/barograph/cli"
 	"github.com/barograph-db/barograph/cmd/barograph/config/promflags"
 	_ "github.com/barograph-db/barograph/cmd/barograph/process/hangup" // ignores SIGHUP until serve handles it
 	"github.com/barograph-db/barograph/cmd/internal/buildversion"
@@ -25,7 +26,7 @@ func main() {
 	}
 	keepFilesPrivate()
 	buildversion.Set()
-	os.Exit(run(os.Args[1:], streams{out: os.Stdout, err: os.Stderr}))
+	os.Exit(run(os.Args[1:], cli.Streams{Out: os.Stdout, Err: os.Stderr}))
 }
 
 // keepFilesPrivate adds the rights of other users to the umask, which also covers the files that libraries create.
@@ -33,30 +34,20 @@ func keepFilesPrivate() {
 	syscall.Umask(syscall.Umask(filemode.Others) | filemode.Others)
 }
 
-// streams are where a command writes. run makes them escape everything, so that no command can forget to.
-type streams struct {
-	out, err io.Writer
-	// prometheus is the command line if it has Prometheus' form. serve takes its retention, and logs the flags that are ignored.
-	prometheus promflags.Translation
-}
-
 // command is a subcommand and its function.
 type command struct {
 	clause *kingpin.CmdClause
-	run    func(streams) error
+	run    func(cli.Streams) error
 }
 
-// errSilent ends the process with exit code 1. The reason was already printed.
-var errSilent = errors.New("failed")
-
-// newApp defines the command line.
-func newApp(s streams) (*kingpin.Application, []command) {
+// newApp defines the command line. prometheus is its translation, if it has Prometheus' form.
+func newApp(s cli.Streams, prometheus promflags.Translation) (*kingpin.Application, []command) {
 	app := kingpin.New("barograph", "A Prometheus-compatible time-series database.")
 	app.HelpFlag.Short('h')
 	groupHelp(app)
-	app.UsageWriter(unescaped(s.out)).ErrorWriter(s.err) // kingpin needs the file to find the width of the terminal.
+	app.UsageWriter(cli.Unescaped(s.Out)).ErrorWriter(s.Err) // kingpin needs the file to find the width of the terminal.
 	return app, slices.Concat([]command{
-		serveCommand(app),
+		serveCommand(app, prometheus),
 		checkConfigCommand(app),
 		checkAlertmanagerCommand(app),
 		checkRulesCommand(app),
@@ -76,23 +67,24 @@ func newApp(s streams) (*kingpin.Application, []command) {
 
 // run parses the command line, runs its command and returns the exit code: 1 if the command fails, 2 if the command
 // line is wrong.
-func run(args []string, s streams) int {
-	s = streams{out: printable.Writer{To: s.out}, err: printable.Writer{To: s.err}}
+func run(args []string, s cli.Streams) int {
+	s = cli.Streams{Out: printable.Writer{To: s.Out}, Err: printable.Writer{To: s.Err}}
 	if slices.Equal(args, []string{"--version"}) { // Other servers have this flag. A real flag would be accepted by every command.
 		args = []string{"version"}
 	}
+	var prometheus promflags.Translation
 	if promflags.Recognize(args) {
 		translated, err := promflags.Translate(args)
 		if err != nil {
-			fmt.Fprintf(s.err, "barograph: %v\n", err)
+			fmt.Fprintf(s.Err, "barograph: %v\n", err)
 			return 2
 		}
-		args, s.prometheus = append([]string{"serve"}, translated.Args...), translated
+		args, prometheus = append([]string{"serve"}, translated.Args...), translated
 	}
 	args = nameStdin(args)
-	app, commands := newApp(s)
+	app, commands := newApp(s, prometheus)
 	if slices.Equal(args, []string{fishFlag}) {
-		_, _ = io.WriteString(s.out, fishScript(app, commands))
+		_, _ = io.WriteString(s.Out, fishScript(app, commands))
 		return 0
 	}
 	code := -1 // set when kingpin has finished the command itself, as with --help
@@ -107,7 +99,7 @@ func run(args []string, s streams) int {
 	case code >= 0 && !badServeFlag:
 		return code
 	case err != nil:
-		fmt.Fprintf(s.err, "barograph: %s\n", complaint(args, err))
+		fmt.Fprintf(s.Err, "barograph: %s\n", complaint(args, err))
 		return 2
 	}
 	for _, c := range commands {
@@ -115,8 +107,8 @@ func run(args []string, s streams) int {
 			continue
 		}
 		if err := c.run(s); err != nil {
-			if !errors.Is(err, errSilent) {
-				fmt.Fprintf(s.err, "barograph: %v\n", err)
+			if !errors.Is(err, cli.ErrSilent) {
+				fmt.Fprintf(s.Err, "barograph: %v\n", err)
 			}
 			return 1
 		}
@@ -127,8 +119,8 @@ func run(args []string, s streams) int {
 func versionCommand(app *kingpin.Application) command {
 	return command{
 		clause: app.Command("version", "Print the version."),
-		run: func(s streams) error {
-			_, err := fmt.Fprintln(s.out, version.Print("barograph"))
+		run: func(s cli.Streams) error {
+			_, err := fmt.Fprintln(s.Out, version.Print("barograph"))
 			return err
 		},
 	}

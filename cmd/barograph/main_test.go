@@ -12,6 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
+
+	"github.com/barograph-db/barograph/cmd/barograph/cli"
 )
 
 // binaryDir holds the program during the tests.
@@ -41,7 +43,7 @@ func testMain(m *testing.M) int {
 	}
 	defer os.RemoveAll(dir)
 	binaryDir = dir
-	for _, name := range []string{envURL, envToken, envTokenFile, envUser, envPassword, envTenant} {
+	for _, name := range []string{cli.EnvURL, cli.EnvToken, cli.EnvTokenFile, cli.EnvUser, cli.EnvPassword, cli.EnvTenant} {
 		if err := os.Unsetenv(name); err != nil { // The tests must not reach the developer's own server.
 			fmt.Fprintln(os.Stderr, err)
 			return 1
@@ -60,7 +62,7 @@ func testMain(m *testing.M) int {
 // do runs a command line in this process.
 func do(args ...string) (code int, stdout, stderr string) {
 	var out, errs bytes.Buffer
-	code = run(args, streams{out: &out, err: &errs})
+	code = run(args, cli.Streams{Out: &out, Err: &errs})
 	return code, out.String(), errs.String()
 }
 

@@ -12,7 +12,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cmd/barograph/cli"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
+	"github.com/barograph-db/barograph/cmd/barograph/config/promflags"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
@@ -200,7 +202,7 @@ func TestDocsOfNames(t *testing.T) {
 	testenv.NoRace(t)
 	pages := manual(t)
 	metrics := pages["docs/reference/metrics.md"]
-	_, commands := newApp(streams{out: io.Discard, err: io.Discard})
+	_, commands := newApp(cli.Streams{Out: io.Discard, Err: io.Discard}, promflags.Translation{})
 	flags := map[string]bool{}
 	for _, f := range commands[0].clause.Model().Flags {
 		flags["--"+f.Name] = true

@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
-	"slices"
 	"strings"
 	"time"
 
@@ -18,14 +17,16 @@ import (
 	v1 "github.com/prometheus/client_golang/api/prometheus/v1"
 	"github.com/prometheus/common/model"
 
+	"github.com/barograph-db/barograph/cmd/barograph/cli"
 	"github.com/barograph-db/barograph/cmd/barograph/cli/apiclient"
+	"github.com/barograph-db/barograph/querier/explain"
 	"github.com/barograph-db/barograph/storage/base/httpretry"
 	"github.com/barograph-db/barograph/storage/coverage"
 )
 
 // queryParams has the parameters that all query commands share.
 type queryParams struct {
-	target  target
+	target  cli.Target
 	expr    string
 	format  string
 	explain bool
@@ -35,9 +36,9 @@ type queryParams struct {
 }
 
 func (q *queryParams) register(clause *kingpin.CmdClause) {
-	q.target.register(clause)
+	q.target.Register(clause)
 	clause.Flag("format", "Output format: table, json, csv for spreadsheets, or csv-raw with the exact texts for scripts.").
-		Default("table").EnumVar(&q.format, "table", "json", csvFormat, rawCSVFormat)
+		Default("table").EnumVar(&q.format, "table", "json", cli.CSVFormat, cli.RawCSVFormat)
 	clause.Flag("explain", "Also show how the query was executed: the engine, the data that each node read, and the time taken.").BoolVar(&q.explain)
 	clause.Flag("plan", "Show the query plan instead of running the query: what would evaluate each part, on which nodes, and the fallbacks.").BoolVar(&q.plan)
 	clause.Flag("partial-response", "Accept an incomplete result while shards or regions are unavailable. A warning says what it lacks.").BoolVar(&q.partial)
@@ -50,8 +51,8 @@ func queryInstantCommand(app *kingpin.Application) command {
 	q, at := &queryParams{}, ""
 	clause.Flag("time", "Evaluation time, in RFC 3339, as a Unix timestamp, or like -1h. Default: now.").PlaceHolder("TIME").StringVar(&at)
 	q.register(clause)
-	return command{clause: clause, run: func(s streams) error {
-		t, err := parseTime("time", at, time.Now())
+	return command{clause: clause, run: func(s cli.Streams) error {
+		t, err := cli.ParseTime("time", at, time.Now())
 		if err != nil {
 			return err
 		}
@@ -69,7 +70,7 @@ func queryRangeCommand(app *kingpin.Application) command {
 	clause.Flag("end", "End time. Default: now.").PlaceHolder("TIME").StringVar(&end)
 	clause.Flag("step", "Query resolution step, such as 15s. Default: 1/250 of the range.").PlaceHolder("DURATION").StringVar(&step)
 	q.register(clause)
-	return command{clause: clause, run: func(s streams) error {
+	return command{clause: clause, run: func(s cli.Streams) error {
 		r, err := parseRange(start, end, step, time.Now())
 		if err != nil {
 			return err
@@ -90,8 +91,8 @@ func queryCommand(app *kingpin.Application) *kingpin.CmdClause {
 
 // ask sends the query and prints the result. Warnings, infos and the reasons for an empty result are written to the
 // standard error stream.
-func (q *queryParams) ask(s streams, when v1.Range, send func(context.Context, v1.API) (model.Value, v1.Warnings, v1.Infos, error)) error {
-	node, err := q.target.client()
+func (q *queryParams) ask(s cli.Streams, when v1.Range, send func(context.Context, v1.API) (model.Value, v1.Warnings, v1.Infos, error)) error {
+	node, err := q.target.Client()
 	if err != nil {
 		return err
 	}
@@ -119,7 +120,7 @@ func (q *queryParams) ask(s streams, when v1.Range, send func(context.Context, v
 	var value model.Value
 	covered, err := node.Caller(coverage.PartialQuery, httpretry.Once()).Read(ctx, func() (coverage.Coverage, error) {
 		result, warnings, infos, err := send(ctx, v1.NewAPI(client))
-		printAnnotations(s.err, warnings, infos)
+		printAnnotations(s.Err, warnings, infos)
 		value = result
 		if err != nil {
 			text, ok := stringResult(kept.Body())
@@ -137,7 +138,7 @@ func (q *queryParams) ask(s streams, when v1.Range, send func(context.Context, v
 		return fmt.Errorf("query: %w", err)
 	}
 	if !covered.Complete() { // The warnings have the details.
-		fmt.Fprintf(s.err, "barograph: warning: the result may be incomplete (%s)\n", causesText(covered))
+		fmt.Fprintf(s.Err, "barograph: warning: the result may be incomplete (%s)\n", cli.CausesText(covered))
 	}
 
 	if q.plan {
@@ -149,7 +150,7 @@ func (q *queryParams) ask(s streams, when v1.Range, send func(context.Context, v
 	if q.explain {
 		return explained.print(s, value, q.format)
 	}
-	return printValue(s.out, value, q.format)
+	return printValue(s.Out, value, q.format)
 }
 
 // partialClient asks for partial responses, which the client of Prometheus' API does not support.
@@ -165,21 +166,11 @@ func (c partialClient) Do(ctx context.Context, req *http.Request) (*http.Respons
 
 func printAnnotations(w io.Writer, warnings, infos []string) {
 	for _, text := range warnings {
-		fmt.Fprintf(w, "barograph: warning: %s\n", escape(text))
+		fmt.Fprintf(w, "barograph: warning: %s\n", cli.Escape(text))
 	}
 	for _, text := range infos {
-		fmt.Fprintf(w, "barograph: note: %s\n", escape(text))
+		fmt.Fprintf(w, "barograph: note: %s\n", cli.Escape(text))
 	}
-}
-
-// causesText lists the distinct causes of a coverage.
-func causesText(covered coverage.Coverage) string {
-	var causes []string
-	for _, m := range covered.Missing {
-		causes = append(causes, string(m.Cause))
-	}
-	slices.Sort(causes)
-	return escape(strings.Join(slices.Compact(causes), ", "))
 }
 
 // stringResult returns the result if it is a string, which Prometheus' client does not support.
@@ -197,10 +188,10 @@ func stringResult(body []byte) (*model.String, bool) {
 func parseRange(start, end, step string, now time.Time) (v1.Range, error) {
 	var r v1.Range
 	var err error
-	if r.End, err = parseTime("end", end, now); err != nil {
+	if r.End, err = cli.ParseTime("end", end, now); err != nil {
 		return r, err
 	}
-	if r.Start, err = parseTime("start", start, r.End.Add(-time.Hour)); err != nil {
+	if r.Start, err = cli.ParseTime("start", start, r.End.Add(-time.Hour)); err != nil {
 		return r, err
 	}
 	if r.End.Before(r.Start) {
@@ -210,6 +201,21 @@ func parseRange(start, end, step string, now time.Time) (v1.Range, error) {
 		r.Step = max(time.Second, r.End.Sub(r.Start)/250).Truncate(time.Second)
 		return r, nil
 	}
-	r.Step, err = parseStep(step)
+	r.Step, err = cli.ParseStep(step)
 	return r, err
+}
+
+// queryResponse is the data of a query's response.
+type queryResponse struct {
+	ResultType string               `json:"resultType"`
+	Result     model.Value          `json:"result"`
+	Explain    *explain.Explanation `json:"explain,omitempty"`
+}
+
+// printValue prints a result as an aligned table, as CSV, or as the JSON that the server sent.
+func printValue(w io.Writer, v model.Value, format string) error {
+	if format == "json" {
+		return cli.PrintJSON(w, queryResponse{ResultType: v.Type().String(), Result: v})
+	}
+	return cli.PrintResult(w, v, format)
 }

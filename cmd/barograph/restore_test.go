@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/catalog"
+	"github.com/barograph-db/barograph/cmd/barograph/cli"
 	"github.com/barograph-db/barograph/ingest/bulk"
 	"github.com/barograph-db/barograph/storage/bundle"
 )
@@ -87,7 +88,7 @@ func TestRestore(t *testing.T) {
 	b := writeBackups(t, dir, "ab12", "prod")
 	plan := `Backup:   cluster prod (ab12), 2026-01-02T12:01:00.000Z
 Target:   ` + r.url + `
-Samples:  from 2026-01-01T00:00:00Z to 2026-01-02T00:01:00Z; reading ` + size10(b.objects[0].Size+b.objects[1].Size) + `
+Samples:  from 2026-01-01T00:00:00Z to 2026-01-02T00:01:00Z; reading ` + cli.SizeText(b.objects[0].Size+b.objects[1].Size) + `
 Groups:   1 rule group and 0 pushed groups
 These deletions precede the backup. Their samples are left out, unless they were written again:
   2026-01-02T12:00:30.000Z  {__name__="deleted"}, samples until 2026-01-02T12:00:00Z

@@ -12,33 +12,31 @@ import (
 	"github.com/prometheus/common/model"
 
 	"github.com/barograph-db/barograph/cluster/retentionrules"
+	"github.com/barograph-db/barograph/cmd/barograph/cli"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/retention"
 	"github.com/barograph-db/barograph/storage/expiry"
 )
 
-// inAPI returns a path as clusterClient.do takes it.
-func inAPI(path string) string { return strings.TrimPrefix(path, "/api/v1/") }
-
 func retentionCommands(app *kingpin.Application) []command {
 	parent := app.Command("retention", "Show or confirm the rules of retention by selector.")
 	status, confirm := parent.Command("status", "Show the retention rules in force, and those that are pending."),
 		parent.Command("confirm", "Apply the pending retention rules now. This deletes samples.")
-	c := &clusterClient{}
-	c.register(status)
-	c.register(confirm)
+	c := &cli.API{Target: new(cli.Target)}
+	c.Register(status)
+	c.Register(confirm)
 	id := confirm.Arg("id", "ID of the pending rules, as barograph retention status shows it.").Required().String()
-	show := func(s streams, method, path string, form url.Values) error {
+	show := func(s cli.Streams, method, path string, form url.Values) error {
 		var now retentionrules.Status
-		if err := c.do(context.Background(), method, inAPI(path), form, &now); err != nil {
+		if err := c.Do(context.Background(), method, path, form, &now); err != nil {
 			return err
 		}
-		printRetentionStatus(s.out, now)
+		printRetentionStatus(s.Out, now)
 		return nil
 	}
 	return []command{
-		{clause: status, run: func(s streams) error { return show(s, http.MethodGet, retentionrules.StatusPath, nil) }},
-		{clause: confirm, run: func(s streams) error {
+		{clause: status, run: func(s cli.Streams) error { return show(s, http.MethodGet, retentionrules.StatusPath, nil) }},
+		{clause: confirm, run: func(s cli.Streams) error {
 			return show(s, http.MethodPost, retentionrules.ConfirmPath, url.Values{"id": {*id}})
 		}},
 	}
@@ -46,36 +44,29 @@ func retentionCommands(app *kingpin.Application) []command {
 
 func printRetentionStatus(w io.Writer, s retentionrules.Status) {
 	fmt.Fprintln(w, "In force:")
-	printRetentionRules(w, s.Rules, s.General)
+	cli.PrintRetentionRules(w, s.Rules, s.General)
 	if p := s.Pending; p != nil {
-		fmt.Fprintf(w, "Pending for another %s, with the ID %s:\n", p.Remaining, escape(p.ID))
-		printRetentionRules(w, p.Rules, s.General)
+		fmt.Fprintf(w, "Pending for another %s, with the ID %s:\n", p.Remaining, cli.Escape(p.ID))
+		cli.PrintRetentionRules(w, p.Rules, s.General)
 		if len(p.WaitsFor) > 0 {
-			fmt.Fprintf(w, "The wait begins when these nodes are back, and have the rules too: %s\n", escape(strings.Join(p.WaitsFor, ", ")))
+			fmt.Fprintf(w, "The wait begins when these nodes are back, and have the rules too: %s\n", cli.Escape(strings.Join(p.WaitsFor, ", ")))
 		}
 	}
 	if len(s.Differing) > 0 {
-		fmt.Fprintf(w, "warning: these nodes have other rules, so nothing changes: %s\n", escape(strings.Join(s.Differing, ", ")))
+		fmt.Fprintf(w, "warning: these nodes have other rules, so nothing changes: %s\n", cli.Escape(strings.Join(s.Differing, ", ")))
 	}
-}
-
-func printRetentionRules(w io.Writer, rules []retentionrules.Rule, others model.Duration) {
-	for i, r := range rules {
-		fmt.Fprintf(w, "  %d. %s\n", i+1, escape(r.String()))
-	}
-	fmt.Fprintf(w, "  Series that match no rule are kept for %s.\n", others)
 }
 
 // previewRetention asks a node what retention rules would do to its cluster.
-func previewRetention(t target, rules expiry.Rules) (*retentionrules.Preview, error) {
+func previewRetention(t *cli.Target, rules expiry.Rules) (*retentionrules.Preview, error) {
 	form := url.Values{}
 	for _, r := range rules {
 		form.Add("match[]", r.Selector())
 		form.Add("keep[]", model.Duration(r.Keep()).String())
 	}
 	var p retentionrules.Preview
-	if err := (&clusterClient{target: t, noTimeout: true}).do(context.Background(), http.MethodPost, inAPI(retentionrules.PreviewPath), form, &p); err != nil {
-		return nil, fmt.Errorf("preview the retention rules on %s: %w", t.address(), err)
+	if err := (&cli.API{Target: t, NoTimeout: true}).Do(context.Background(), http.MethodPost, retentionrules.PreviewPath, form, &p); err != nil {
+		return nil, fmt.Errorf("preview the retention rules on %s: %w", t.Address(), err)
 	}
 	return &p, nil
 }
@@ -91,7 +82,7 @@ func printPreview(w io.Writer, path string, p *retentionrules.Preview) {
 	default:
 		fmt.Fprintf(w, "%s: the retention rules delete nothing sooner, and take effect when all nodes have them:\n", path)
 	}
-	printRetentionRules(w, p.Rules, p.General)
+	cli.PrintRetentionRules(w, p.Rules, p.General)
 
 	for i, r := range p.Rules {
 		if r.MatchesNothing() {
@@ -102,14 +93,14 @@ func printPreview(w io.Writer, path string, p *retentionrules.Preview) {
 }
 
 // retentionInForce asks a node for its general retention.
-func retentionInForce(t target) (config.RetentionConfirmation, error) {
+func retentionInForce(t *cli.Target) (config.RetentionConfirmation, error) {
 	var inForce config.RetentionConfirmation
 	var info struct{ StorageRetention string }
-	if err := (&clusterClient{target: t}).do(context.Background(), http.MethodGet, "status/runtimeinfo", nil, &info); err != nil {
-		return inForce, fmt.Errorf("read the retention of %s: %w", t.address(), err)
+	if err := (&cli.API{Target: t}).Do(context.Background(), http.MethodGet, "status/runtimeinfo", nil, &info); err != nil {
+		return inForce, fmt.Errorf("read the retention of %s: %w", t.Address(), err)
 	}
 	if err := inForce.Set(strings.ReplaceAll(info.StorageRetention, " or ", ",")); err != nil {
-		return inForce, fmt.Errorf("read the retention of %s: %w", t.address(), err)
+		return inForce, fmt.Errorf("read the retention of %s: %w", t.Address(), err)
 	}
 	return inForce, nil
 }

@@ -10,7 +10,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cmd/barograph/cli"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
+	"github.com/barograph-db/barograph/cmd/barograph/config/promflags"
 	"github.com/barograph-db/barograph/cmd/barograph/web/access/oidc"
 )
 
@@ -45,7 +47,7 @@ func TestNewSettingsHaveRollbackSteps(t *testing.T) {
 
 // settingNames returns the flags of serve, and the paths of all keys under barograph.
 func settingNames(t *testing.T) (names []string) {
-	app, _ := newApp(streams{out: io.Discard, err: io.Discard})
+	app, _ := newApp(cli.Streams{Out: io.Discard, Err: io.Discard}, promflags.Translation{})
 	for _, f := range app.GetCommand("serve").Model().Flags {
 		names = append(names, "--"+f.Name)
 	}

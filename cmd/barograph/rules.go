@@ -13,12 +13,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"text/tabwriter"
 
 	"github.com/alecthomas/kingpin/v2"
 	"github.com/prometheus/common/model"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/barograph-db/barograph/cmd/barograph/cli"
 	"github.com/barograph-db/barograph/cmd/barograph/cli/apiclient"
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/ruler/rules"
@@ -27,7 +27,7 @@ import (
 
 // rulesClient sends requests to a node's rule API.
 type rulesClient struct {
-	target
+	cli.Target
 	namespace, group string
 	owner            string
 	files            []string
@@ -41,7 +41,7 @@ func rulesCommands(app *kingpin.Application) []command {
 	c := &rulesClient{}
 	of := func(name, help string) *kingpin.CmdClause {
 		clause := parent.Command(name, help)
-		c.register(clause)
+		c.Register(clause)
 		clause.Flag("owner", "Owner of the groups: the name of a user with a scope, or NAME/TENANT. Default: your own groups; list shows all that you may see.").
 			StringVar(&c.owner)
 		return clause
@@ -83,7 +83,7 @@ var noSuchGroup = regexp.MustCompile("(group|namespace) does not exist|no rule g
 
 // do sends a request to the rule API. If there is no such group or namespace, found is false.
 func (c *rulesClient) do(method string, body []byte, path ...string) (answer []byte, found bool, err error) {
-	client, err := c.client()
+	client, err := c.Client()
 	if err != nil {
 		return nil, false, err
 	}
@@ -145,7 +145,7 @@ func (g listed) regions() string {
 }
 
 // list prints a table of groups.
-func (c *rulesClient) list(s streams) error {
+func (c *rulesClient) list(s cli.Streams) error {
 	var path []string
 	if c.namespace != "" {
 		path = []string{c.namespace}
@@ -159,7 +159,7 @@ func (c *rulesClient) list(s streams) error {
 	if err := yaml.Unmarshal(text, &all); err != nil {
 		return fmt.Errorf("read the answer: %w", err)
 	}
-	w := tabwriter.NewWriter(s.out, 0, 0, 2, ' ', 0)
+	w := cli.AlignColumns(s.Out)
 	groups := slices.Concat(slices.Collect(maps.Values(all))...)
 	owned := slices.ContainsFunc(groups, func(g listed) bool { return g.Owner != "" })
 	global := slices.ContainsFunc(groups, func(g listed) bool { return g.Global })
@@ -179,14 +179,14 @@ func (c *rulesClient) list(s streams) error {
 			if g.Interval != 0 {
 				interval = g.Interval.String()
 			}
-			row(escape(cmp.Or(g.Owner, "-")), g.regions(), escape(namespace), escape(g.Name), fmt.Sprint(len(g.Rules)), interval)
+			row(cli.Escape(cmp.Or(g.Owner, "-")), g.regions(), cli.Escape(namespace), cli.Escape(g.Name), fmt.Sprint(len(g.Rules)), interval)
 		}
 	}
 	return w.Flush()
 }
 
 // get prints the YAML of a group.
-func (c *rulesClient) get(s streams) error {
+func (c *rulesClient) get(s cli.Streams) error {
 	text, found, err := c.do(http.MethodGet, nil, c.namespace, c.group)
 	if err != nil {
 		return err
@@ -194,7 +194,7 @@ func (c *rulesClient) get(s streams) error {
 	if !found {
 		return c.none()
 	}
-	return writeData(s.out, text)
+	return cli.WriteData(s.Out, text)
 }
 
 func (c *rulesClient) none() error {
@@ -205,7 +205,7 @@ func (c *rulesClient) none() error {
 }
 
 // load sends the groups of all files, if none of them has an error.
-func (c *rulesClient) load(s streams) error {
+func (c *rulesClient) load(s cli.Streams) error {
 	if c.partial && !c.global {
 		return errors.New("--partial-response requires --global")
 	}
@@ -214,8 +214,8 @@ func (c *rulesClient) load(s streams) error {
 	for _, path := range c.files {
 		texts, err := rules.ReadFile(path, rules.Options{Parser: querier.NewParser(querier.Features())}) // The server checks the features itself.
 		if err != nil {
-			printErrors(s, err)
-			return errSilent
+			cli.PrintErrors(s, err)
+			return cli.ErrSilent
 		}
 		for _, t := range texts {
 			if other, twice := from[t.Name]; twice {
@@ -228,18 +228,18 @@ func (c *rulesClient) load(s streams) error {
 	for i, t := range all {
 		_, found, err := c.do(http.MethodPost, []byte(t.YAML), c.namespace)
 		if err == nil && !found {
-			err = fmt.Errorf("%s has no rule API", c.address())
+			err = fmt.Errorf("%s has no rule API", c.Address())
 		}
 		if err != nil {
 			return fmt.Errorf("group %q: %w (%d of %d groups are loaded)", t.Name, err, i, len(all))
 		}
-		fmt.Fprintf(s.out, "%s: group %s is loaded\n", from[t.Name], escape(t.Name))
+		fmt.Fprintf(s.Out, "%s: group %s is loaded\n", from[t.Name], cli.Escape(t.Name))
 	}
 	return nil
 }
 
 // remove deletes a group, or a namespace.
-func (c *rulesClient) remove(s streams) error {
+func (c *rulesClient) remove(s cli.Streams) error {
 	path := []string{c.namespace}
 	if c.group != "" {
 		path = append(path, c.group)
@@ -251,6 +251,6 @@ func (c *rulesClient) remove(s streams) error {
 	if !found {
 		return c.none()
 	}
-	fmt.Fprintln(s.out, "deleted")
+	fmt.Fprintln(s.Out, "deleted")
 	return nil
 }

@@ -15,6 +15,7 @@ import (
 	writev2 "github.com/prometheus/prometheus/prompb/io/prometheus/write/v2"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/barograph-db/barograph/cmd/barograph/cli"
 	"github.com/barograph-db/barograph/cmd/barograph/cli/apiclient"
 	"github.com/barograph-db/barograph/ingest/intake"
 	"github.com/barograph-db/barograph/ingest/remotewrite"
@@ -34,8 +35,8 @@ type rulesNode struct {
 	droppedSamples, droppedExemplars atomic.Int64
 }
 
-func newRulesNode(t *target) (*rulesNode, error) {
-	client, err := t.client()
+func newRulesNode(t *cli.Target) (*rulesNode, error) {
+	client, err := t.Client()
 	if err != nil {
 		return nil, err
 	}

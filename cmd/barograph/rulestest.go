@@ -11,6 +11,7 @@ import (
 
 	"github.com/alecthomas/kingpin/v2"
 
+	"github.com/barograph-db/barograph/cmd/barograph/cli"
 	"github.com/barograph-db/barograph/cmd/barograph/scratch"
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/ruler/rules"
@@ -20,13 +21,13 @@ import (
 func rulesTestCommand(group *kingpin.CmdClause) command {
 	clause := group.Command("test", "Run unit tests for rules, written in promtool's format.")
 	only := clause.Flag("run", "Run only the tests whose names match this regular expression. Can be repeated.").PlaceHolder("REGEXP").Strings()
-	features := featureFlag(clause)
+	features := cli.FeatureFlag(clause)
 	files := clause.Arg("file", "Test files.").Required().Strings()
-	return command{clause: clause, run: func(s streams) error { return testRules(s, *files, *only, *features) }}
+	return command{clause: clause, run: func(s cli.Streams) error { return testRules(s, *files, *only, *features) }}
 }
 
 // testRules runs the tests of each file and prints the results as promtool does. It fails if a test fails.
-func testRules(s streams, paths, only, features []string) error {
+func testRules(s cli.Streams, paths, only, features []string) error {
 	o := unittest.Options{
 		Open:  func(step time.Duration) (unittest.Store, error) { return scratch.Open(step, features) },
 		Rules: rules.Options{Parser: querier.NewParser(features)},
@@ -41,19 +42,19 @@ func testRules(s streams, paths, only, features []string) error {
 	defer stop()
 	var failed error
 	for _, path := range paths {
-		fmt.Fprintf(s.out, "Unit Testing: %s\n", path)
+		fmt.Fprintf(s.Out, "Unit Testing: %s\n", path)
 		v := unittest.Run(ctx, path, o)
 		for _, w := range v.Warnings {
-			fmt.Fprintf(s.err, "  WARNING: %s\n", w)
+			fmt.Fprintf(s.Err, "  WARNING: %s\n", w)
 		}
 		if len(v.Failed) == 0 {
-			fmt.Fprintf(s.out, "  SUCCESS\n\n")
+			fmt.Fprintf(s.Out, "  SUCCESS\n\n")
 			continue
 		}
-		failed = errSilent
-		fmt.Fprintln(s.err, "  FAILED:")
+		failed = cli.ErrSilent
+		fmt.Fprintln(s.Err, "  FAILED:")
 		for _, err := range v.Failed {
-			fmt.Fprintf(s.err, "%v\n\n", err)
+			fmt.Fprintf(s.Err, "%v\n\n", err)
 		}
 	}
 	return failed

@@ -15,7 +15,9 @@ import (
 	"github.com/prometheus/common/promslog"
 	"github.com/prometheus/common/promslog/flag"
 
+	"github.com/barograph-db/barograph/cmd/barograph/cli"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
+	"github.com/barograph-db/barograph/cmd/barograph/config/promflags"
 	"github.com/barograph-db/barograph/cmd/barograph/node"
 	"github.com/barograph-db/barograph/cmd/barograph/process/container"
 	"github.com/barograph-db/barograph/storage/base/redact"
@@ -24,22 +26,23 @@ import (
 // One in mutexProfileFraction waits for a lock is recorded for /debug/pprof/mutex.
 const mutexProfileFraction = 1000
 
-func serveCommand(app *kingpin.Application) command {
+// serveCommand takes the retention from a command line in Prometheus' form, and logs which of its flags are ignored.
+func serveCommand(app *kingpin.Application, prometheus promflags.Translation) command {
 	clause := app.Command("serve", "Run a node.")
 	cfg := &node.Config{}
 	cfg.Register(clause)
 	log := &promslog.Config{Level: promslog.NewLevel(), Format: promslog.NewFormat()}
 	clause.Flag(flag.LevelFlagName, flag.LevelFlagHelp).Default("info").SetValue(log.Level)
 	clause.Flag(flag.FormatFlagName, flag.FormatFlagHelp).Default("logfmt").SetValue(log.Format)
-	return command{clause: clause, run: func(s streams) error {
+	return command{clause: clause, run: func(s cli.Streams) error {
 		if err := cfg.ReadEnvironment(os.Getenv); err != nil {
 			return err
 		}
-		log.Writer = s.err
+		log.Writer = s.Err
 		cfg.Logger, cfg.LogLevel = promslog.New(log), log.Level
 		cfg.Values = flagValues(clause)
-		cfg.Storage.Prometheus, cfg.Web.Visitors = s.prometheus.Retention, s.prometheus.Visitors
-		if ignored := s.prometheus.Ignored; len(ignored) > 0 {
+		cfg.Storage.Prometheus, cfg.Web.Visitors = prometheus.Retention, prometheus.Visitors
+		if ignored := prometheus.Ignored; len(ignored) > 0 {
 			cfg.Logger.Warn("These flags of Prometheus have no effect", "flags", strings.Join(ignored, " "))
 		}
 		return serve(*cfg)

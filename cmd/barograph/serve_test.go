@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/loopback"
+	"github.com/barograph-db/barograph/cmd/barograph/config/promflags"
 )
 
 // process is a node in a process of its own.
@@ -283,7 +284,7 @@ func TestArgumentsOfPrometheus(t *testing.T) {
 
 func TestFlagValuesHaveNoSecrets(t *testing.T) {
 	app := kingpin.New("barograph", "")
-	serve := serveCommand(app)
+	serve := serveCommand(app, promflags.Translation{})
 	_, err := app.Parse([]string{"serve", "--web.external-url=https://u:hunter2@example.org"})
 	require.NoError(t, err)
 	require.Equal(t, "https://xxxxx@example.org", flagValues(serve.clause)["web.external-url"])

@@ -11,6 +11,7 @@ import (
 
 	"github.com/alecthomas/kingpin/v2"
 
+	"github.com/barograph-db/barograph/cmd/barograph/cli"
 	"github.com/barograph-db/barograph/cmd/barograph/web/access"
 )
 
@@ -35,26 +36,26 @@ func tokenCommand(app *kingpin.Application) command {
 }
 
 // run prints either the token or the entry to standard output, so that scripts can capture it.
-func (m *tokenMaker) run(s streams) error {
+func (m *tokenMaker) run(s cli.Streams) error {
 	random := make([]byte, 32)
 	_, _ = rand.Read(random) // It never fails.
 	token := tokenPrefix + base64.RawURLEncoding.EncodeToString(random)
 	entry := fmt.Sprintf("- {name: %q, roles: [%s], scope: all, token_sha256: [\"%x\"]}\n", m.name, strings.Join(m.roles, ", "), sha256.Sum256([]byte(token)))
 	const advice = "Add this entry to barograph.access.users in the configuration file of every node, and reload them:"
 	if m.file == "" {
-		_, err := fmt.Fprintln(s.out, token)
-		fmt.Fprintf(s.err, "%s\n%s", advice, entry)
+		_, err := fmt.Fprintln(s.Out, token)
+		fmt.Fprintf(s.Err, "%s\n%s", advice, entry)
 		return err
 	}
 	path, err := filepath.Abs(m.file)
 	if err != nil {
 		return fmt.Errorf("--file: %w", err)
 	}
-	if err := writeSecret(m.file, token+"\n"); err != nil {
+	if err := cli.WriteSecret(m.file, token+"\n"); err != nil {
 		return err
 	}
-	fmt.Fprintf(s.err, "Wrote the token to %s. %s\n", m.file, advice)
-	_, err = io.WriteString(s.out, entry)
-	fmt.Fprintf(s.err, "If the nodes can read the file, you can use token_file: %q instead of token_sha256.\n", path)
+	fmt.Fprintf(s.Err, "Wrote the token to %s. %s\n", m.file, advice)
+	_, err = io.WriteString(s.Out, entry)
+	fmt.Fprintf(s.Err, "If the nodes can read the file, you can use token_file: %q instead of token_sha256.\n", path)
 	return err
 }

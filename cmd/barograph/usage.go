@@ -8,11 +8,11 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/alecthomas/kingpin/v2"
 
+	"github.com/barograph-db/barograph/cmd/barograph/cli"
 	"github.com/barograph-db/barograph/querier/usage"
 )
 
@@ -21,27 +21,27 @@ const shortCount = 7 * 24 * time.Hour
 
 func usageCommand(app *kingpin.Application) command {
 	clause := app.Command("usage", "List the metrics that nobody reads, with rules that drop them.")
-	c := &clusterClient{noTimeout: true}
-	c.register(clause)
+	c := &cli.API{Target: new(cli.Target), NoTimeout: true}
+	c.Register(clause)
 	window := clause.Flag("window", "How far back queries count. No metric is unused until they have been counted for a day, or for a shorter window.").Default("90d").String()
 	limit := clause.Flag("limit", "Number of metrics to list. The rules drop all unused ones.").Default("50").Int()
 	format := clause.Flag("format", "Output format: table or json.").Default("table").Enum("table", "json")
-	return command{clause: clause, run: func(s streams) error {
+	return command{clause: clause, run: func(s cli.Streams) error {
 		var report usage.Report
 		form := url.Values{"window": {*window}, "limit": {strconv.Itoa(*limit)}}
-		if err := c.do(context.Background(), http.MethodPost, inAPI(usage.Path), form, &report); err != nil {
+		if err := c.Do(context.Background(), http.MethodPost, usage.Path, form, &report); err != nil {
 			return err
 		}
 		if *format == "json" {
-			return printJSON(s.out, report)
+			return cli.PrintJSON(s.Out, report)
 		}
-		return printUsage(s.out, &report, time.Now())
+		return printUsage(s.Out, &report, time.Now())
 	}}
 }
 
 func printUsage(w io.Writer, r *usage.Report, now time.Time) error {
 	if r.Doubt != "" {
-		fmt.Fprintf(w, "No metric can be called unused. %s\n", escape(r.Doubt))
+		fmt.Fprintf(w, "No metric can be called unused. %s\n", cli.Escape(r.Doubt))
 	} else {
 		fmt.Fprintf(w, "%d of %d active series belong to metrics that no rule or dashboard names, and no query has read since %s.\n",
 			r.UnusedSeries, r.Series, r.Since.Format(time.RFC3339))
@@ -49,7 +49,7 @@ func printUsage(w io.Writer, r *usage.Report, now time.Time) error {
 			fmt.Fprintln(w, "warning: that is less than a week, so rare queries, and dashboards in Grafana that nobody has opened, are missing.")
 		}
 	}
-	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	table := cli.AlignColumns(w)
 	fmt.Fprintln(table, "\nMETRIC\tSERIES\tSTATUS\tSOURCE\tLAST QUERIED\tREAD BY")
 	for _, m := range r.Metrics {
 		name, last := m.Name, "-"
@@ -59,7 +59,7 @@ func printUsage(w io.Writer, r *usage.Report, now time.Time) error {
 		if !m.LastQueried.IsZero() {
 			last = m.LastQueried.Format(time.RFC3339)
 		}
-		fmt.Fprintf(table, "%s\t%d\t%s\t%s\t%s\t%s\n", escape(name), m.Series, escape(string(m.Status)), escape(strings.Trim(fmt.Sprint(m.Sources), "[]")), last, escape(readBy(m)))
+		fmt.Fprintf(table, "%s\t%d\t%s\t%s\t%s\t%s\n", cli.Escape(name), m.Series, cli.Escape(string(m.Status)), cli.Escape(strings.Trim(fmt.Sprint(m.Sources), "[]")), last, cli.Escape(readBy(m)))
 	}
 	if err := table.Flush(); err != nil {
 		return err
@@ -85,7 +85,7 @@ func readBy(m usage.Metric) string {
 		case r.Count == 1 && len(r.Names) == 1:
 			all = append(all, noun+" "+r.Names[0])
 		case r.Count > 0:
-			all = append(all, counted(r.Count, noun))
+			all = append(all, cli.Counted(r.Count, noun))
 		}
 	}
 	if m.Forwarded {

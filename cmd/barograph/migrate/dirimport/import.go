@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/catalog"
+	"github.com/barograph-db/barograph/cmd/barograph/cli"
 	"github.com/barograph-db/barograph/cmd/barograph/migrate/promdata"
 	"github.com/barograph-db/barograph/cmd/barograph/migrate/urlsource"
 	"github.com/barograph-db/barograph/ingest/bulk"
@@ -63,7 +64,7 @@ func Run(ctx context.Context, opts Options) (err error) {
 		im.span = *opts.Span
 	}
 	if opts.Resume != nil {
-		im.span.Maxt, im.resume = min(im.span.Maxt, *opts.Resume), "--resume="+flagTime(*opts.Resume)
+		im.span.Maxt, im.resume = min(im.span.Maxt, *opts.Resume), "--resume="+cli.ExactTime(*opts.Resume)
 	}
 	im.speller = speller{lookup: opts.Server.LabelValues, known: map[boundKey]spellings{}, refused: func(err error) {
 		im.warn(`cannot check how the server spells le and quantile, so le="1" becomes le="1.0"; use --keep-bounds to prevent that: %v`, err)
@@ -148,7 +149,7 @@ func (im *importer) applyRetention(all []extent) []extent {
 		old := total(within(all, series.Span{Mint: math.MinInt64, Maxt: t.Oldest - 1}))
 		what := fmt.Sprintf("about %s %s, older than the server's retention (%s)", counted(max(old.samples, 1), "sample"), between(old.Span), t.Retention)
 		im.warn("skipping %s", what)
-		im.losses.add("%s. Raise its --storage.retention and import them with --end=%s, or leave them out with --start", what, flagTime(dayOf(old.Maxt).Maxt))
+		im.losses.add("%s. Raise its --storage.retention and import them with --end=%s, or leave them out with --start", what, cli.ExactTime(dayOf(old.Maxt).Maxt))
 		all = within(all, series.Span{Mint: t.Oldest, Maxt: math.MaxInt64})
 	}
 	if slices.ContainsFunc(all, func(e extent) bool { return !e.downsampled && e.Mint < t.OldestRaw }) {
@@ -203,7 +204,7 @@ func (im *importer) sendSamples(ctx context.Context, extents []extent) error {
 		if err = im.sendRange(ctx, to, span, progress); err != nil {
 			break
 		}
-		im.resume = "--resume=" + flagTime(span.Mint-1)
+		im.resume = "--resume=" + cli.ExactTime(span.Mint-1)
 	}
 	to.Close()
 	endBar()

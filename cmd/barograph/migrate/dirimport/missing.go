@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/catalog"
+	"github.com/barograph-db/barograph/cmd/barograph/cli"
 	"github.com/barograph-db/barograph/ingest/bulk"
 	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/series"
@@ -152,7 +153,7 @@ func DescribeLeftOut(r bulk.Result) (reasons []string) {
 		reasons = append(reasons, fmt.Sprintf("%s whose timestamps already have other values, for example of %s. To replace those values, "+
 			"delete them and run this command again. POST /api/v1/admin/tsdb/delete_series?match[]=SELECTOR&start=%s&end=%s, with a selector of "+
 			"the corrected series, deletes ALL their samples in that time: if the input lacks some of them, delete the single timestamps instead",
-			counted(c.Samples, "sample"), oneLine(c.First), flagTime(c.Mint), flagTime(c.Maxt)))
+			counted(c.Samples, "sample"), oneLine(c.First), cli.ExactTime(c.Mint), cli.ExactTime(c.Maxt)))
 	}
 	return reasons
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/barograph-db/barograph/cmd/barograph/cli"
 	"github.com/barograph-db/barograph/cmd/barograph/migrate/urlsource"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
@@ -35,9 +36,9 @@ func (im *importer) warnOfOverlap(ctx context.Context, server *urlsource.Source,
 		return err
 	}
 
-	advice := "--end=" + flagTime(newest.Mint-1)
+	advice := "--end=" + cli.ExactTime(newest.Mint-1)
 	if span.Maxt-newest.Maxt > maxPause {
-		advice += " and once more with --start=" + flagTime(newest.Maxt+1)
+		advice += " and once more with --start=" + cli.ExactTime(newest.Maxt+1)
 	}
 	im.warn("from %s to %s, both Barograph and the source have scraped targets such as %s. The import adds the source's samples "+
 		"between Barograph's, so that sum_over_time and count_over_time count that time twice. To avoid that, import with %s",

@@ -60,7 +60,4 @@ func counted[N int | int64](n N, noun string) string {
 // date formats a time for a message.
 func date(t int64) string { return time.UnixMilli(t).UTC().Format(time.RFC3339) }
 
-// flagTime formats a time exactly, as the value of a flag.
-func flagTime(t int64) string { return time.UnixMilli(t).UTC().Format(time.RFC3339Nano) }
-
 func between(s series.Span) string { return fmt.Sprintf("from %s to %s", date(s.Mint), date(s.Maxt)) }

@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/barograph-db/barograph/cmd/barograph/cli"
 	"github.com/barograph-db/barograph/cmd/barograph/migrate/spool"
 	"github.com/barograph-db/barograph/cmd/barograph/migrate/urlsource"
 	"github.com/barograph-db/barograph/storage/base/backoff"
@@ -106,7 +107,7 @@ func (im *importer) reportTooOld(ctx context.Context, span series.Span) {
 		im.warn("cannot check whether the source has %s: %v", what, err)
 	case some:
 		im.warn("skipping %s", what)
-		im.losses.add("%s. Raise its --storage.retention and import them with --end=%s, or leave them out with --start", what, flagTime(dayOf(span.Maxt).Maxt))
+		im.losses.add("%s. Raise its --storage.retention and import them with --end=%s, or leave them out with --start", what, cli.ExactTime(dayOf(span.Maxt).Maxt))
 	}
 }
 

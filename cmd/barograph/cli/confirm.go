@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"bufio"
@@ -13,23 +13,24 @@ import (
 
 var errDeclined = errors.New("nothing was changed")
 
-// confirmation asks before a risky step. Without a terminal it only warns, so that scripts keep working.
-type confirmation struct{ yes bool }
+// Confirmation asks before a risky step. Without a terminal it only warns, so that scripts keep working.
+type Confirmation struct{ yes bool }
 
-func (c *confirmation) register(clause *kingpin.CmdClause) {
+// Register defines the flag --yes.
+func (c *Confirmation) Register(clause *kingpin.CmdClause) {
 	clause.Flag("yes", "Do not ask for confirmation on a terminal.").BoolVar(&c.yes)
 }
 
-// ask does nothing if the risk is empty.
-func (c *confirmation) ask(s streams, risk string) error {
+// Ask warns of a risk, and returns an error if the user declines it. It does nothing if the risk is empty.
+func (c *Confirmation) Ask(s Streams, risk string) error {
 	if risk == "" {
 		return nil
 	}
-	fmt.Fprintf(s.err, "warning: %s\n", escape(risk))
-	if c.yes || !isTerminal(s.err) || !isTerminal(os.Stdin) {
+	fmt.Fprintf(s.Err, "warning: %s\n", Escape(risk))
+	if c.yes || !IsTerminal(s.Err) || !IsTerminal(os.Stdin) {
 		return nil
 	}
-	fmt.Fprint(s.err, "Continue? [y/N] ")
+	fmt.Fprint(s.Err, "Continue? [y/N] ")
 	return readConsent(os.Stdin)
 }
 

@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"testing"
@@ -18,7 +18,7 @@ func TestParseTime(t *testing.T) {
 		"1766000000.5":              time.UnixMilli(1_766_000_000_500),
 		"2026-12-23T01:02:03+01:00": time.Date(2026, 12, 23, 0, 2, 3, 0, time.UTC),
 	} {
-		got, err := parseTime("start", text, now)
+		got, err := ParseTime("start", text, now)
 		require.NoError(t, err, text)
 		require.True(t, want.Equal(got), "%s: %s", text, got)
 	}
@@ -31,7 +31,7 @@ func TestParseTime(t *testing.T) {
 		"yesterday":           "write it like 2026-12-23T15:04:05Z",
 		"NaN":                 "neither RFC 3339",
 	} {
-		_, err := parseTime("start", text, now)
+		_, err := ParseTime("start", text, now)
 		require.ErrorContains(t, err, want, text)
 	}
 }
@@ -41,12 +41,12 @@ func TestParseStep(t *testing.T) {
 		"15": 15 * time.Second, "0.5": 500 * time.Millisecond, "15s": 15 * time.Second, "1d": 24 * time.Hour, "1.5m": 90 * time.Second, "1h30m": 90 * time.Minute,
 		"1.001": 1001 * time.Millisecond,
 	} {
-		got, err := parseStep(text)
+		got, err := ParseStep(text)
 		require.NoError(t, err, text)
 		require.Equal(t, want, got, text)
 	}
 	for _, text := range []string{"", "0", "-5", "-5m", "soon", "1us", "NaN", "1e300"} {
-		_, err := parseStep(text)
+		_, err := ParseStep(text)
 		require.ErrorContains(t, err, "is not a duration (like 15s)", text)
 	}
 }
@@ -54,7 +54,7 @@ func TestParseStep(t *testing.T) {
 func TestRelativeTimes(t *testing.T) {
 	for text, ago := range map[string]time.Duration{"now": 0, "-1h": time.Hour, "now-1d12h": 36 * time.Hour} {
 		before := time.Now().Truncate(time.Millisecond)
-		got, err := parseTime("start", text, time.Time{})
+		got, err := ParseTime("start", text, time.Time{})
 		require.NoError(t, err)
 		require.WithinRange(t, got.Add(ago), before, time.Now(), text)
 	}

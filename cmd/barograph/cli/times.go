@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"fmt"
@@ -10,8 +10,8 @@ import (
 	"github.com/prometheus/common/model"
 )
 
-// parseTime parses a time by RFC 3339, in seconds since 1970, or relative to now. If it is empty, it returns the default.
-func parseTime(flag, s string, def time.Time) (time.Time, error) {
+// ParseTime parses a time by RFC 3339, in seconds since 1970, or relative to now. If it is empty, it returns the default.
+func ParseTime(flag, s string, def time.Time) (time.Time, error) {
 	if s == "" {
 		return def, nil
 	}
@@ -65,8 +65,17 @@ func asDate(s string) (time.Time, bool) {
 	return time.Time{}, false
 }
 
-// parseStep parses seconds, or a duration in the notation of Prometheus or Go.
-func parseStep(s string) (time.Duration, error) {
+// ParseMillis parses the time in a flag as Unix milliseconds, or returns unset if it is empty.
+func ParseMillis(flag, s string, unset int64) (int64, error) {
+	if s == "" {
+		return unset, nil
+	}
+	t, err := ParseTime(flag, s, time.Now())
+	return t.UnixMilli(), err
+}
+
+// ParseStep parses seconds, or a duration in the notation of Prometheus or Go.
+func ParseStep(s string) (time.Duration, error) {
 	var step time.Duration
 	if f, err := strconv.ParseFloat(s, 64); err == nil && math.Abs(f) < math.MaxInt64/float64(time.Second) {
 		step = time.Duration(math.Round(f * float64(time.Second)))
@@ -80,3 +89,6 @@ func parseStep(s string) (time.Duration, error) {
 	}
 	return step, nil
 }
+
+// ExactTime formats Unix milliseconds without rounding, so that the text can be the value of a flag.
+func ExactTime(t int64) string { return time.UnixMilli(t).UTC().Format(time.RFC3339Nano) }

@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"errors"
@@ -14,30 +14,30 @@ import (
 
 // The environment variables of the client commands. Flags take precedence.
 const (
-	envURL       = "BAROGRAPH_URL"
-	envToken     = "BAROGRAPH_TOKEN"
-	envTokenFile = "BAROGRAPH_TOKEN_FILE"
-	envUser      = "BAROGRAPH_USER"
-	envPassword  = "BAROGRAPH_PASSWORD"
-	envTenant    = "BAROGRAPH_TENANT"
+	EnvURL       = "BAROGRAPH_URL"
+	EnvToken     = "BAROGRAPH_TOKEN"
+	EnvTokenFile = "BAROGRAPH_TOKEN_FILE"
+	EnvUser      = "BAROGRAPH_USER"
+	EnvPassword  = "BAROGRAPH_PASSWORD"
+	EnvTenant    = "BAROGRAPH_TENANT"
 )
 
 // credentialEnv has the names of the environment variables with the credentials for one server.
 type credentialEnv struct{ token, tokenFile, user, password string }
 
-func (t *target) env() credentialEnv {
+func (t *Target) env() credentialEnv {
 	if t.isSource {
 		return credentialEnv{"BAROGRAPH_SOURCE_TOKEN", "BAROGRAPH_SOURCE_TOKEN_FILE", "BAROGRAPH_SOURCE_USER", "BAROGRAPH_SOURCE_PASSWORD"}
 	}
-	return credentialEnv{envToken, envTokenFile, envUser, envPassword}
+	return credentialEnv{EnvToken, EnvTokenFile, EnvUser, EnvPassword}
 }
 
 // addCredentials puts the credentials with the highest precedence into c, and returns where they are from, or "" if
 // there are none. inURL is the user of the server's URL, if it has one.
-func (t *target) addCredentials(c *config.HTTPClientConfig, inURL *url.Userinfo) (source string, err error) {
+func (t *Target) addCredentials(c *config.HTTPClientConfig, inURL *url.Userinfo) (source string, err error) {
 	configured := c.BasicAuth != nil || c.Authorization != nil || c.OAuth2 != nil
 	env := t.env()
-	urlFlag := t.isSource || t.url != os.Getenv(envURL)
+	urlFlag := t.isSource || t.URL != os.Getenv(EnvURL)
 	token, tokenFile := os.Getenv(env.token), os.Getenv(env.tokenFile)
 	user, password := os.Getenv(env.user), os.Getenv(env.password)
 	var (
@@ -45,8 +45,8 @@ func (t *target) addCredentials(c *config.HTTPClientConfig, inURL *url.Userinfo)
 		basic  *config.BasicAuth
 	)
 	switch {
-	case t.tokenFile != "":
-		source, bearer = t.flag("token-file"), &config.Authorization{Type: "Bearer", CredentialsFile: t.tokenFile}
+	case t.TokenFile != "":
+		source, bearer = t.flag("token-file"), &config.Authorization{Type: "Bearer", CredentialsFile: t.TokenFile}
 	case inURL != nil && (urlFlag || !configured):
 		password, _ = inURL.Password()
 		source, basic = "the URL", &config.BasicAuth{Username: inURL.Username(), Password: config.Secret(password)}
@@ -74,7 +74,7 @@ func (t *target) addCredentials(c *config.HTTPClientConfig, inURL *url.Userinfo)
 }
 
 // credentialsRemedy says what to do if the server rejects the credentials. source is the result of addCredentials.
-func (t *target) credentialsRemedy(source string) string {
+func (t *Target) credentialsRemedy(source string) string {
 	if source != "" {
 		return "check the credentials in " + source
 	}
@@ -82,5 +82,5 @@ func (t *target) credentialsRemedy(source string) string {
 	return fmt.Sprintf("set %s, %s, or %s and %s", env.token, env.tokenFile, env.user, env.password)
 }
 
-// isDenied reports whether the server would refuse the same credentials again.
-func isDenied(err error) bool { return httpretry.Classify(err) == httpretry.Denied }
+// IsDenied reports whether the server would refuse the same credentials again.
+func IsDenied(err error) bool { return httpretry.Classify(err) == httpretry.Denied }
