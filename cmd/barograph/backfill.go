@@ -12,7 +12,9 @@ import (
 	"github.com/prometheus/prometheus/prompb"
 
 	"github.com/barograph-db/barograph/cmd/barograph/cli"
+	"github.com/barograph-db/barograph/cmd/barograph/migrate"
 	"github.com/barograph-db/barograph/cmd/barograph/migrate/backfill"
+	"github.com/barograph-db/barograph/cmd/barograph/migrate/dirimport"
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/ruler/rules"
 )
@@ -28,8 +30,7 @@ type backfiller struct {
 	allowMissing bool
 	files        []string
 
-	node  *rulesNode
-	store *resultStore
+	store *backfill.Store
 }
 
 func rulesBackfillCommand(parent *kingpin.CmdClause) command {
@@ -63,14 +64,16 @@ func (b *backfiller) run(s cli.Streams) error {
 		}
 	}
 
-	if b.node, err = newRulesNode(&b.Target); err != nil {
+	client, err := b.Client()
+	if err != nil {
 		return err
 	}
-	b.node.retrying = cli.WarnOfRetries(s.Err)
+	server := migrate.NewDestination(client)
+	server.Retrying = cli.WarnOfRetries(s.Err)
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
 
-	config, err := b.node.config(ctx)
+	config, err := backfill.ReadServerConfig(ctx, server)
 	if cli.IsDenied(err) {
 		fmt.Fprintln(s.Err, "barograph: note: this user may not read the server's configuration, so groups that do not set "+
 			"interval and query_offset get the defaults, 1m and 0s")
@@ -84,32 +87,32 @@ func (b *backfiller) run(s cli.Streams) error {
 
 	bar := cli.NewProgress(0, cli.InUnits("evaluations"))
 	job := backfill.New(backfill.Options{
-		Client: b.node.client, Groups: groups, From: from, To: to, Window: b.window, AllowMissing: b.allowMissing,
-		Retries: b.node.budget(""), Write: b.write,
+		Client: client, Groups: groups, From: from, To: to, Window: b.window, AllowMissing: b.allowMissing,
+		Retries:  server.Retries(),
+		Write:    func(ctx context.Context, all []prompb.TimeSeries) (bool, error) { return b.store.Write(ctx, all) },
 		Progress: bar.Add,
 		Warn:     func(text string) { fmt.Fprintln(s.Err, "warning:", cli.Escape(text)) },
 		Note:     func(text string) { fmt.Fprintln(cli.AboveBar(s.Err), "barograph: note:", cli.Escape(text)) },
 	})
-	if b.store, err = openResultStore(ctx, s, b.node, config, from); err != nil {
+	if b.store, err = backfill.OpenStore(ctx, s, server, config, from); err != nil {
 		return err
 	}
-	defer b.store.close()
+	defer b.store.Close()
 
 	bar.Total = job.Evaluations()
 	endBar := bar.Show(s.Err)
 	reached, err := job.Run(ctx)
 	endBar()
 
-	result := b.store.result()
-	stored := b.store.accepted - result.LeftOut()
-	fmt.Fprintf(s.Out, "wrote %d samples of %d evaluations in %s\n", stored, bar.Done.Load(), bar.Elapsed())
-	if b.store.expired > 0 {
-		fmt.Fprintf(s.Out, "skipped %s that the server's retention rules do not keep\n", cli.Counted(b.store.expired, "sample"))
+	fmt.Fprintf(s.Out, "wrote %d samples of %d evaluations in %s\n", b.store.Stored(), bar.Done.Load(), bar.Elapsed())
+	if b.store.Expired() > 0 {
+		fmt.Fprintf(s.Out, "skipped %s that the server's retention rules do not keep\n", cli.Counted(b.store.Expired(), "sample"))
 	}
 	if covered := job.Coverage(); !covered.Complete() {
 		fmt.Fprintf(s.Out, "the server lacked samples, so some results may be wrong or missing (%s)\n", cli.CausesText(covered))
 	}
-	return errors.Join(reportLeftOut(s, "backfill", result, b.allowMissing), b.reportLeftovers(s, job.Leftovers()), b.outcome(ctx, reached, err))
+	leftOut := dirimport.ReportLeftOut(s, "backfill", b.store.Result(), b.allowMissing)
+	return errors.Join(leftOut, b.reportLeftovers(s, job.Leftovers()), b.outcome(ctx, reached, err))
 }
 
 // reportLeftovers fails the command if the server keeps results that the rules do not yield, unless the user allows that.
@@ -138,10 +141,10 @@ func (b *backfiller) outcome(ctx context.Context, reached int64, err error) erro
 		}
 		return fmt.Errorf("backfill: %w; continue with --start=%s", err, cli.ExactTime(reached))
 	}
-	if err := b.store.client.CheckSizeLimit(ctx); err != nil {
+	if err := b.store.CheckSizeLimit(ctx); err != nil {
 		return fmt.Errorf("backfill: %w", err)
 	}
-	if b.store.expired > 0 {
+	if b.store.Expired() > 0 {
 		return fmt.Errorf("backfill: %w; the others are stored", backfill.ErrExpired)
 	}
 	return nil
@@ -168,7 +171,7 @@ func (b *backfiller) bounds(now time.Time) (from, to int64, err error) {
 
 // groups reads the rule files as the server would. config is nil if the user may not read it. A step
 // other than 0 replaces the interval of all groups.
-func (b *backfiller) groups(s cli.Streams, config *serverConfig, step time.Duration) (out []*rules.Group, err error) {
+func (b *backfiller) groups(s cli.Streams, config *backfill.ServerConfig, step time.Duration) (out []*rules.Group, err error) {
 	// The server checks the features itself.
 	o := rules.Options{Parser: querier.NewParser(querier.Features()), Interval: time.Minute}
 	if config != nil {
@@ -199,11 +202,4 @@ func (b *backfiller) groups(s cli.Streams, config *serverConfig, step time.Durat
 		}
 	}
 	return out, nil
-}
-
-// write implements backfill.Options.Write.
-func (b *backfiller) write(ctx context.Context, all []prompb.TimeSeries) (expired bool, _ error) {
-	before := b.store.expired
-	err := b.store.write(ctx, all)
-	return b.store.expired > before, err
 }

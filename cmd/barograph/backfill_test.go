@@ -16,7 +16,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/prometheus/prometheus/prompb"
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cmd/barograph/cli"
@@ -208,28 +207,6 @@ barograph: backfill: group g, rule r: the result is incomplete: values are missi
 	require.Equal(t, 1, code)
 	require.Contains(t, errOut, "this site has yet to copy samples; add --allow-missing to use the remaining ones; continue with --start=1970-01-01T00:00:00Z")
 	require.EqualValues(t, 3, writes.Load())
-}
-
-func TestTryAgain(t *testing.T) {
-	var asked atomic.Int64
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		if asked.Add(1) < 3 {
-			w.WriteHeader(http.StatusServiceUnavailable)
-		}
-	}))
-	defer server.Close()
-	n, err := newRulesNode(&cli.Target{URL: server.URL})
-	require.NoError(t, err)
-	n.retries.Delays.Initial = time.Millisecond
-	retries := 0
-	n.retrying = func(error) { retries++ }
-	one := []prompb.TimeSeries{{Samples: []prompb.Sample{{Value: 1}}}}
-	require.NoError(t, n.write(t.Context(), one))
-	require.Equal(t, int64(3), asked.Load())
-	require.Equal(t, 2, retries)
-	n.client.URL.Host += "\x00"
-	require.Error(t, n.write(t.Context(), one))
-	n.client.HTTP.CloseIdleConnections()
 }
 
 func TestBackfillStoresWhatItsRulesWould(t *testing.T) {

@@ -10,9 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/ingest/bulk"
 	"github.com/barograph-db/barograph/ingest/intake"
-	"github.com/barograph-db/barograph/storage/expiry"
 )
 
 // A backfill stores the series that its rules would, whatever the node does to received samples.
@@ -38,16 +36,6 @@ func TestBackfillIsNotRelabeled(t *testing.T) {
 	require.Equal(t, 1, code)
 	require.Contains(t, out, "wrote 0 samples")
 	require.Contains(t, errOut, "the server rejected 60 samples: err-barograph-too-old")
-}
-
-func TestBackfillNeedsChunks(t *testing.T) {
-	week := bulk.Target{TextAsChunks: true, Rules: expiry.Rules{{Days: 7}}}
-	require.False(t, needsChunks(bulk.Target{}, &serverConfig{}, expiry.Day), "the server has no relabeling rules")
-	require.False(t, needsChunks(bulk.Target{TextAsChunks: true}, nil, expiry.Day), "the server changes nothing that it receives")
-	require.True(t, needsChunks(bulk.Target{}, nil, expiry.Day), "the server may have relabeling rules")
-	require.True(t, needsChunks(bulk.Target{TextAsChunks: true, HidesRules: true}, nil, 2*expiry.Day), "a hidden rule may have expired results")
-	require.False(t, needsChunks(week, &serverConfig{}, 6*expiry.Day), "no result has expired")
-	require.True(t, needsChunks(week, &serverConfig{}, 8*expiry.Day), "some results may have expired")
 }
 
 // The node gets relabeling rules while a backfill uses remote write.

@@ -186,18 +186,3 @@ func TestImport(t *testing.T) {
 	require.Equal(t, 1, code)
 	require.Equal(t, "barograph: import: the server answered 503 Service Unavailable: starting\n", errOut)
 }
-
-func TestUploadFormat(t *testing.T) {
-	const open, text, unsaid = "application/openmetrics-text; version=1.0.0; charset=utf-8", "text/plain; version=0.0.4; charset=utf-8", "text/plain"
-	for _, tc := range []struct{ path, format, want string }{
-		{"a.txt", "auto", unsaid},
-		{"dumps.om/a.prom.zst", "auto", unsaid},
-		{"a.openmetrics", "auto", open},
-		{"DUMP.OM", "auto", open},
-		{"dump.OM.GZ", "auto", open},
-		{"a.om", "text", text},
-		{"-", "openmetrics", open},
-	} {
-		require.Equal(t, tc.want, upload{path: tc.path, format: tc.format}.contentType(), tc.path)
-	}
-}

@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/loopback"
-	"github.com/barograph-db/barograph/cmd/barograph/cli"
 )
 
 const (
@@ -33,17 +32,17 @@ func TestImportsCountDroppedSamples(t *testing.T) {
 	}
 
 	// The import of a directory sends its exemplars by remote write.
-	node, err := newRulesNode(&cli.Target{URL: p.url})
-	require.NoError(t, err)
-	defer node.client.HTTP.CloseIdleConnections()
+	node := p.destination()
+	defer node.Client.HTTP.CloseIdleConnections()
 	now := time.Now().UnixMilli()
-	require.NoError(t, node.write(t.Context(), []prompb.TimeSeries{{
+	require.NoError(t, node.Write(t.Context(), []prompb.TimeSeries{{
 		Labels:    []prompb.Label{{Name: "__name__", Value: "noise"}},
 		Samples:   []prompb.Sample{{Timestamp: now - 1}, {Timestamp: now}},
 		Exemplars: []prompb.Exemplar{{Labels: []prompb.Label{{Name: "trace_id", Value: "1"}}, Timestamp: now}},
 	}}))
-	require.EqualValues(t, 2, node.droppedSamples.Load())
-	require.EqualValues(t, 1, node.droppedExemplars.Load())
+	samples, exemplars := node.Dropped()
+	require.EqualValues(t, 2, samples)
+	require.EqualValues(t, 1, exemplars)
 }
 
 func TestImportCountsSamplesThatThePushJobDrops(t *testing.T) {

@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cmd/barograph/cli"
+	"github.com/barograph-db/barograph/cmd/barograph/migrate"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
@@ -95,9 +96,8 @@ func (p *process) valuesAt(query string, at time.Time) (values []string) {
 
 func (p *process) remoteWrite(all ...prompb.TimeSeries) {
 	p.t.Helper()
-	node, err := newRulesNode(&cli.Target{URL: p.url})
-	require.NoError(p.t, err)
-	require.NoError(p.t, node.write(p.t.Context(), all))
+	node := p.destination()
+	require.NoError(p.t, node.Write(p.t.Context(), all))
 }
 
 func (p *process) mustImport(args ...string) {
@@ -240,4 +240,11 @@ func importOfADirectoryMakesNoSecondCopy(t *testing.T, deploy deployment) {
 	code, _, errOut = do("import", "--url="+p.url, "--keep-external-labels", dir)
 	require.Equal(t, 1, code)
 	require.Contains(t, errOut, "add them with --label")
+}
+
+func (p *process) destination() *migrate.Destination {
+	p.t.Helper()
+	client, err := (&cli.Target{URL: p.url}).Client()
+	require.NoError(p.t, err)
+	return migrate.NewDestination(client)
 }

@@ -20,7 +20,7 @@ import (
 	"github.com/prometheus/prometheus/tsdb/tsdbutil"
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/cmd/barograph/cli"
+	"github.com/barograph-db/barograph/cmd/barograph/migrate"
 	"github.com/barograph-db/barograph/storage"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
@@ -57,7 +57,7 @@ func TestImportDataDirectory(t *testing.T) {
 	from := serving(t, dir)
 	now := time.Now().UnixMilli()
 	sent := []prompb.TimeSeries{
-		{Labels: []prompb.Label{{Name: "__name__", Value: "long"}}, Samples: make([]prompb.Sample, maxSamplesSent+10)},
+		{Labels: []prompb.Label{{Name: "__name__", Value: "long"}}, Samples: make([]prompb.Sample, migrate.MaxSamplesSent+10)},
 		{Labels: []prompb.Label{{Name: "__name__", Value: "some"}, {Name: "a", Value: "b"}}, Samples: []prompb.Sample{{Timestamp: now, Value: 7}}},
 		{Labels: []prompb.Label{{Name: "__name__", Value: "h"}}, Histograms: []prompb.Histogram{
 			prompb.FromIntHistogram(now, tsdbutil.GenerateTestHistogram(3)),
@@ -67,11 +67,10 @@ func TestImportDataDirectory(t *testing.T) {
 	for i := range sent[0].Samples {
 		sent[0].Samples[i] = prompb.Sample{Timestamp: now - int64(i)*100, Value: float64(i)}
 	}
-	node, err := newRulesNode(&cli.Target{URL: from.url})
-	require.NoError(t, err)
-	require.NoError(t, node.write(t.Context(), sent))
+	node := from.destination()
+	require.NoError(t, node.Write(t.Context(), sent))
 	symbols := writev2.NewSymbolTable()
-	require.NoError(t, node.send(t.Context(), &writev2.Request{
+	require.NoError(t, node.Send(t.Context(), &writev2.Request{
 		Timeseries: []writev2.TimeSeries{{
 			LabelsRefs: symbols.SymbolizeLabels(labels.FromStrings("__name__", "started_total"), nil),
 			Samples:    []writev2.Sample{{StartTimestamp: now - 5000, Timestamp: now, Value: 3}},
@@ -88,9 +87,8 @@ func TestImportDataDirectory(t *testing.T) {
 			require.Contains(t, out, "metric", q)
 			answers = append(answers, out)
 		}
-		node, err := newRulesNode(&cli.Target{URL: p.url})
-		require.NoError(t, err)
-		client, err := node.client.Prometheus()
+		node := p.destination()
+		client, err := node.Client.Prometheus()
 		require.NoError(t, err)
 		metadata, err := v1.NewAPI(client).Metadata(t.Context(), "started_total", "")
 		require.NoError(t, err)

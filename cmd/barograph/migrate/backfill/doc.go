@@ -10,4 +10,6 @@
 //
 // Stored results look complete for ever, so a result that may lack samples ends the backfill before it is written.
 // A backfill removes nothing, so after each window it looks for earlier results that the rules no longer yield.
+//
+// A Store sends the results by remote write, or as chunks if the server would relabel or silently expire them.
 package backfill

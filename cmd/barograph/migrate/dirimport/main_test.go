@@ -28,6 +28,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/barograph-db/barograph/cluster/catalog"
+	"github.com/barograph-db/barograph/cmd/barograph/migrate"
 	"github.com/barograph-db/barograph/ingest/bulk"
 	"github.com/barograph-db/barograph/storage/bundle"
 	"github.com/barograph-db/barograph/storage/chunk"
@@ -124,7 +125,7 @@ func (f *fakeServer) runContext(ctx context.Context, opts Options, paths ...stri
 	opts.Paths, opts.Out, opts.Err = paths, &f.output, &f.output
 	opts.Server = Server{
 		URL: base, Client: server.Client(),
-		Write: func(_ context.Context, request WriteRequest) error {
+		Write: func(_ context.Context, request migrate.WriteRequest) error {
 			body, err := request.Marshal()
 			require.NoError(f.t, err)
 			f.writes = append(f.writes, &writev2.Request{})

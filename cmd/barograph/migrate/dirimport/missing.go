@@ -1,6 +1,7 @@
 package dirimport
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -156,4 +157,17 @@ func DescribeLeftOut(r bulk.Result) (reasons []string) {
 			counted(c.Samples, "sample"), oneLine(c.First), cli.ExactTime(c.Mint), cli.ExactTime(c.Maxt)))
 	}
 	return reasons
+}
+
+// ReportLeftOut fails a command if the server has left out samples that it had accepted, unless the user allows that.
+func ReportLeftOut(s cli.Streams, command string, result bulk.Result, allowMissing bool) error {
+	var errs []error
+	for _, reason := range DescribeLeftOut(result) {
+		if allowMissing {
+			fmt.Fprintf(s.Err, "warning: the %s lacks %s\n", command, reason)
+		} else {
+			errs = append(errs, fmt.Errorf("%s: the server has left out %s. Add --allow-missing to keep what the server has", command, reason))
+		}
+	}
+	return errors.Join(errs...)
 }

@@ -1,11 +1,7 @@
 package dirimport
 
 import (
-	"context"
-	"errors"
 	"io"
-	"net/http"
-	"net/url"
 	"time"
 
 	"github.com/prometheus/prometheus/model/labels"
@@ -76,26 +72,3 @@ func (o *Options) ensureDefaults() {
 		o.BufferBytes = defaultBufferBytes
 	}
 }
-
-// Server is the target of an import.
-type Server struct {
-	URL    *url.URL
-	Client *http.Client
-	// Write sends a remote-write request, and retries after temporary errors.
-	Write func(context.Context, WriteRequest) error
-	// LabelValues returns the values of a label among the series that match a selector, and retries after temporary errors.
-	LabelValues func(ctx context.Context, name, selector string) ([]string, error)
-	// Series returns the series that match any of the selectors, up to some limit, and retries after temporary errors.
-	Series func(ctx context.Context, selectors []string) ([]labels.Labels, error)
-}
-
-// WriteRequest is a remote-write request of either version.
-type WriteRequest interface{ Marshal() ([]byte, error) }
-
-// RefusedError is an error of Server.Write or Server.LabelValues after which the import can continue: the server has
-// rejected some samples and stored the others, or does not allow the lookup.
-type RefusedError struct{ Err error }
-
-func (e RefusedError) Error() string { return e.Err.Error() }
-
-func isRefused(err error) bool { return errors.As(err, new(RefusedError)) }

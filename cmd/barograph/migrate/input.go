@@ -1,4 +1,4 @@
-package main
+package migrate
 
 import (
 	"bufio"
@@ -16,13 +16,14 @@ import (
 	"github.com/barograph-db/barograph/storage/base/textfile"
 )
 
-// inputKind is what the arguments of import name.
-type inputKind int
+// InputKind is what the arguments of import name.
+type InputKind int
 
+// The kinds of input.
 const (
-	fileInput inputKind = iota
-	dirInput
-	urlInput
+	FileInput InputKind = iota
+	DirInput
+	URLInput
 )
 
 const importVictoria = "import from the running VictoriaMetrics instead: barograph import http://HOST:8428"
@@ -35,10 +36,10 @@ var (
 	hostAndPort   = regexp.MustCompile(`^[\w.-]+:\d+(/.*)?$`)
 )
 
-// kindOfInput tells what the arguments of import name. If they cannot be imported, the error says what they seem to be.
-func kindOfInput(paths []string) (inputKind, error) {
+// KindOfInput tells what the arguments of import name. If they cannot be imported, the error says what they seem to be.
+func KindOfInput(paths []string) (InputKind, error) {
 	if len(paths) > 1 && slices.ContainsFunc(paths, func(path string) bool { return strings.Contains(path, "://") }) {
-		return urlInput, errors.New("a URL must be the only argument; the server to import into goes in --url")
+		return URLInput, errors.New("a URL must be the only argument; the server to import into goes in --url")
 	}
 	for _, path := range paths {
 		info, err := os.Stat(path)
@@ -46,24 +47,24 @@ func kindOfInput(paths []string) (inputKind, error) {
 		switch {
 		case err == nil && info.IsDir():
 			if err := checkDirectory(path); err != nil {
-				return dirInput, err
+				return DirInput, err
 			}
 		case isURL && !strings.HasPrefix(path, "http://") && !strings.HasPrefix(path, "https://"):
-			return urlInput, errors.New("a URL must be that of a running server, with http or https; copy a Thanos or Mimir bucket to a directory " +
+			return URLInput, errors.New("a URL must be that of a running server, with http or https; copy a Thanos or Mimir bucket to a directory " +
 				"and import that, or use barograph restore for a backup")
 		case isURL:
-			return urlInput, nil
+			return URLInput, nil
 		case err != nil && hostAndPort.MatchString(path):
-			return urlInput, fmt.Errorf("there is no such file; if it is a server, write http://%s", path)
+			return URLInput, fmt.Errorf("there is no such file; if it is a server, write http://%s", path)
 		case len(paths) == 1:
-			return fileInput, nil
+			return FileInput, nil
 		case err != nil:
-			return fileInput, err
+			return FileInput, err
 		default:
-			return fileInput, fmt.Errorf("%s is not a directory; files are imported one at a time", path)
+			return FileInput, fmt.Errorf("%s is not a directory; files are imported one at a time", path)
 		}
 	}
-	return dirInput, nil
+	return DirInput, nil
 }
 
 // checkDirectory rejects an unfinished export, and the data directory of VictoriaMetrics or a snapshot of one.
@@ -81,8 +82,8 @@ func checkDirectory(path string) error {
 	return nil
 }
 
-// checkFileStart rejects a file that is evidently no text with samples. It does not consume anything.
-func checkFileStart(file *bufio.Reader) error {
+// CheckFileStart rejects a file that is evidently no text with samples. It does not consume anything.
+func CheckFileStart(file *bufio.Reader) error {
 	const tarMagicOffset, sniffed = 257, 512
 	raw, _ := file.Peek(file.Size()) // The upload meets any error again.
 	text, closeText, err := textfile.Decompress(bytes.NewReader(raw))

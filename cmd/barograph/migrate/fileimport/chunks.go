@@ -1,4 +1,4 @@
-package main
+package fileimport
 
 import (
 	"context"
@@ -40,7 +40,7 @@ type textChunks struct {
 }
 
 // newTextChunks changes the request of an upload to pass through a filter, unless the server has no use for its chunks.
-func newTextChunks(req *http.Request, client *apiclient.Client, u upload) (*textChunks, error) {
+func newTextChunks(req *http.Request, client *apiclient.Client, u *upload) (*textChunks, error) {
 	// The chunks have the extra labels in them, and their endpoint refuses the parameter.
 	base := client.URL.Clone()
 	query := base.Query()
@@ -49,7 +49,7 @@ func newTextChunks(req *http.Request, client *apiclient.Client, u upload) (*text
 
 	c := &textChunks{client: bulk.NewClient(base, client.HTTP)}
 	c.target, c.describeErr = c.client.Describe(req.Context())
-	if cli.IsDenied(c.describeErr) && !u.allowMissing { // Both endpoints need the same role.
+	if cli.IsDenied(c.describeErr) && !u.AllowMissing { // Both endpoints need the same role.
 		return nil, c.describeErr
 	}
 	if !c.target.TextAsChunks && !c.target.ChecksReceived {
@@ -66,14 +66,10 @@ func newTextChunks(req *http.Request, client *apiclient.Client, u upload) (*text
 		return nil, err
 	}
 
-	u.format = "text"
-	if filter.OpenMetrics() {
-		u.format = "openmetrics"
-	}
 	query = req.URL.Query()
 	query.Set(textimport.PlaceholdersParam, "true")
 	req.URL.RawQuery = query.Encode()
-	req.Header.Set("Content-Type", u.contentType())
+	req.Header.Set("Content-Type", versionedType(filter.OpenMetrics()))
 	req.Header.Set("Content-Encoding", textfile.Zstd)
 
 	rest, pipe := io.Pipe()
