@@ -8,7 +8,6 @@ import (
 	"math"
 	"net/http"
 	"net/http/httptest"
-	"net/url"
 	"os"
 	"path/filepath"
 	"testing"
@@ -21,6 +20,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/catalog"
 	"github.com/barograph-db/barograph/cluster/feed"
 	"github.com/barograph-db/barograph/cmd/barograph/cli"
+	"github.com/barograph-db/barograph/cmd/barograph/migrate/backups"
 	"github.com/barograph-db/barograph/storage/bundle"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
@@ -116,7 +116,7 @@ Deletions:
     To undo it, restore with --as-of=2026-01-02T12:00:00.000Z --match='{__name__="deleted"}'
 `, out)
 
-	for range maxListed {
+	for range backups.MaxListed {
 		b.putIncomplete(t, 0)
 	}
 	_, out, _ = do("backup", "list", "--from=file://"+dir)
@@ -132,7 +132,7 @@ Deletions:
 		Clusters []struct{ Backups, Deletions []json.RawMessage }
 	}
 	require.NoError(t, json.Unmarshal([]byte(out), &listed))
-	require.Len(t, listed.Clusters[0].Backups, 3+maxListed)
+	require.Len(t, listed.Clusters[0].Backups, 3+backups.MaxListed)
 	require.JSONEq(t, fmt.Sprintf(`{"time": "2026-01-02T12:02:00.000Z", "manifest": %q, "complete": false, "completeAt": "2026-01-02T12:01:00.000Z",
 		"start": "2026-01-01T00:00:00.000Z", "end": "2026-01-02T00:01:00.000Z", "samples": 8, "bytes": %d,
 		"missing": [{"start": "2026-01-01T00:00:00.000Z", "end": "2026-01-01T00:01:00.000Z"}]}`, "ab12/"+b.manifests[2].Key, b.objects[0].Size+b.objects[1].Size),
@@ -184,8 +184,7 @@ func TestBackupNow(t *testing.T) {
 		responses <- text
 	}
 	var out, errs bytes.Buffer
-	c := &clusterClient{Target: &cli.Target{URL: server.URL}}
-	require.NoError(t, c.backUp(t.Context(), cli.Streams{Out: &out, Err: &errs}, url.Values{"start_over": {"true"}}))
+	require.NoError(t, backups.Now(t.Context(), cli.Streams{Out: &out, Err: &errs}, &cli.Target{URL: server.URL}, backups.NowOptions{StartOver: true}))
 	require.Equal(t, "Uploaded 1.0 kB so far; 3 days of samples are left.\nwarning: look\n", errs.String())
 	require.Equal(t, "The backup of cluster ab12 from 2026-01-02T12:01:00.500Z is complete. It uploaded 1.5 kB.\n", out.String())
 

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -30,7 +31,7 @@ func TestCommandsReportRecordedLosses(t *testing.T) {
 			require.NotContains(t, target.restore(0, dir, "--start=2026-01-02T00:00:00Z"), lostTime)
 
 			_, out, _ := do("backup", "list", "--from="+dir)
-			require.Contains(t, out, backupTime(m.Time)+"  partial")
+			require.Contains(t, out, time.UnixMilli(m.Time).UTC().Format("2006-01-02T15:04:05.000Z")+"  partial")
 			_, out, _ = do("backup", "list", "--from="+dir, "--format=json")
 			require.Contains(t, out, `"`+string(cause)+`"`)
 

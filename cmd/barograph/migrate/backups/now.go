@@ -1,4 +1,4 @@
-package main
+package backups
 
 import (
 	"context"
@@ -7,8 +7,6 @@ import (
 	"net/http"
 	"net/url"
 	"time"
-
-	"github.com/alecthomas/kingpin/v2"
 
 	"github.com/barograph-db/barograph/cmd/barograph/cli"
 	"github.com/barograph-db/barograph/storage/base/backoff"
@@ -28,53 +26,56 @@ type backupResponse struct {
 	Coverage coverage.Coverage `json:"coverage,omitzero"`
 }
 
-func backupNowCommand(group *kingpin.CmdClause) command {
-	clause := group.Command("now", "Start a backup, and wait until it is complete. The node needs --web.enable-admin-api.")
-	c := &clusterClient{Target: new(cli.Target), NoTimeout: true, every: time.Second}
-	c.Register(clause)
-	clause.Flag("format", "Output format: table or json.").Default("table").EnumVar(&c.format, "table", "json")
-	resolve := clause.Flag("resolve-fork", "If the backups have forked, keep the branch of this cluster, and give up the others.").Bool()
-	startOver := clause.Flag("start-over", "If earlier backups have vanished from the bucket or directory, go on without them.").Bool()
-	run := func(ctx context.Context, s cli.Streams) error {
-		form := url.Values{}
-		if *resolve {
-			form.Set("resolve_fork", "true")
-		}
-		if *startOver {
-			form.Set("start_over", "true")
-		}
-		return c.backUp(ctx, s, form)
-	}
-	return command{clause: clause, run: cli.Interruptible(run, "interrupted; the cluster continues the backup")}
+// NowOptions configure Now.
+type NowOptions struct {
+	// ResolveFork keeps this cluster's branch of forked backups, and gives up the others.
+	ResolveFork bool
+	// StartOver goes on without earlier backups that have vanished.
+	StartOver bool
+	// Interval is the pause between two rounds.
+	Interval time.Duration
+	// Format is "table" or "json".
+	Format string
 }
 
-// backUp requests rounds until one is complete. Only the first request has the parameters in form.
-func (c *clusterClient) backUp(ctx context.Context, s cli.Streams, form url.Values) error {
+// Now asks a cluster for rounds of backups until one is complete.
+func Now(ctx context.Context, s cli.Streams, target *cli.Target, opts NowOptions) error {
+	// Only the first request has parameters.
+	form := url.Values{}
+	if opts.ResolveFork {
+		form.Set("resolve_fork", "true")
+	}
+	if opts.StartOver {
+		form.Set("start_over", "true")
+	}
+
+	node := &cli.API{Target: target, NoTimeout: true}
 	for uploaded := int64(0); ; form = nil {
 		var r backupResponse
-		err := c.Do(ctx, http.MethodPost, "admin/backup", form, &r)
+		err := node.Do(ctx, http.MethodPost, "admin/backup", form, &r)
 		if _, notFound := errors.AsType[*cli.StandaloneError](err); notFound {
 			return errors.New("this node cannot take backups: upgrade it")
 		} else if err != nil {
 			return err
 		}
+
 		uploaded += r.UploadedBytes
 		if r.Complete {
 			r.UploadedBytes = uploaded
-			return c.reportBackup(s, r)
+			return reportBackup(s, r, opts.Format)
 		}
 		fmt.Fprintf(s.Err, "Uploaded %s so far; %s of samples are left.\n", cli.SizeText(uploaded), cli.BacklogText(r.BacklogSeconds))
-		if !backoff.Sleep(ctx, c.every) {
+		if !backoff.Sleep(ctx, opts.Interval) {
 			return ctx.Err()
 		}
 	}
 }
 
 // reportBackup prints the outcome of a round that has left nothing to copy.
-func (c *clusterClient) reportBackup(s cli.Streams, r backupResponse) error {
+func reportBackup(s cli.Streams, r backupResponse, format string) error {
 	lossErr := recordedLossError(r.Coverage)
 	r.Complete = r.Coverage.Complete()
-	if c.format == "json" {
+	if format == "json" {
 		return errors.Join(cli.PrintJSON(s.Out, r), lossErr)
 	}
 

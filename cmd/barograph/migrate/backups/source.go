@@ -1,4 +1,4 @@
-package main
+package backups
 
 import (
 	"cmp"
@@ -10,10 +10,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"time"
 
 	"github.com/alecthomas/kingpin/v2"
-	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/barograph-db/barograph/cluster/backup/archive"
 	"github.com/barograph-db/barograph/cluster/backup/bucket"
@@ -24,11 +22,8 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// maxListed is the number of backups, deletions or time ranges that are printed unless the user asks for all.
-const maxListed = 10
-
-// backupSource is the bucket that a command reads backups from.
-type backupSource struct {
+// Source has the flags that name a bucket, and select a cluster and a backup in it.
+type Source struct {
 	flags      bucket.Config
 	configFile string
 	cluster    string
@@ -37,8 +32,8 @@ type backupSource struct {
 	limits     series.RegexLimits // from configFile
 }
 
-// register defines the flags that name the bucket and the cluster.
-func (b *backupSource) register(clause *kingpin.CmdClause, clusterDefault string) {
+// Register defines the flags that name the bucket and the cluster. clusterDefault ends the help of --cluster.
+func (b *Source) Register(clause *kingpin.CmdClause, clusterDefault string) {
 	clause.Flag("from", "Location of the backups: s3://BUCKET/PREFIX, file:///PATH or a directory. S3 credentials come from "+
 		"AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.").PlaceHolder("URL").StringVar(&b.flags.URL)
 	clause.Flag("endpoint", "URL of the S3 server. The default is AWS_ENDPOINT_URL.").PlaceHolder("URL").StringVar(&b.flags.Endpoint)
@@ -54,14 +49,14 @@ func (b *backupSource) register(clause *kingpin.CmdClause, clusterDefault string
 	clause.Flag("branch", "If the backups have forked, the ID of the branch to use, as backup list shows it.").PlaceHolder("ID").StringVar(&b.branch)
 }
 
-// registerAsOf defines the flag that selects a backup.
-func (b *backupSource) registerAsOf(clause *kingpin.CmdClause) {
+// RegisterAsOf defines the flag that selects a backup.
+func (b *Source) RegisterAsOf(clause *kingpin.CmdClause) {
 	clause.Flag("as-of", "Use the newest backup that is not after this time, in RFC 3339 or seconds since 1970. "+
 		"A time in whole seconds includes that second, up to the first deletion in it.").PlaceHolder("TIME").StringVar(&b.asOf)
 }
 
 // config combines the flags, the configuration file and the environment, in this order of precedence.
-func (b *backupSource) config() (c bucket.Config, err error) {
+func (b *Source) config() (c bucket.Config, err error) {
 	if b.configFile != "" {
 		f, err := config.LoadFile(b.configFile)
 		if err != nil {
@@ -85,15 +80,15 @@ func (b *backupSource) config() (c bucket.Config, err error) {
 	return c.WithEnv(os.Getenv), err
 }
 
-// backups are the clusters in an open bucket.
-type backups struct {
+// openBucket is a bucket with the clusters that have backups in it.
+type openBucket struct {
 	bucket.Bucket
 	location string
 	clusters []*restore.Cluster
 }
 
 // open opens the bucket, and lists its clusters. The caller closes it.
-func (b *backupSource) open(ctx context.Context, s cli.Streams) (*backups, error) {
+func (b *Source) open(ctx context.Context, s cli.Streams) (*openBucket, error) {
 	c, err := b.config()
 	if err != nil {
 		return nil, err
@@ -115,7 +110,7 @@ func (b *backupSource) open(ctx context.Context, s cli.Streams) (*backups, error
 			return nil, fmt.Errorf("--branch: the backups in %s have no branch %q; it may have been resolved or given up", c, b.branch)
 		}
 	}
-	return &backups{store, c.String(), clusters}, nil
+	return &openBucket{store, c.String(), clusters}, nil
 }
 
 // onBranch returns the clusters whose backups have forked into a branch with an ID, with only that branch.
@@ -131,7 +126,7 @@ func onBranch(clusters []*restore.Cluster, id string) (found []*restore.Cluster)
 }
 
 // choose returns the clusters that the user means: see restore.Choose. There is at least one.
-func (b *backups) choose(name, target string) ([]*restore.Cluster, error) {
+func (b *openBucket) choose(name, target string) ([]*restore.Cluster, error) {
 	some := restore.Choose(b.clusters, name, target)
 	if len(some) == 0 {
 		return nil, fmt.Errorf("--cluster: %s has no backups of %q, only of these clusters:\n%s", b.location, name, clusterTable(b.clusters, target))
@@ -140,7 +135,7 @@ func (b *backups) choose(name, target string) ([]*restore.Cluster, error) {
 }
 
 // clusterFlag returns the flag that selects a cluster or a branch, with a final space. It is empty if the bucket has no other.
-func (b *backups) clusterFlag(c *restore.Cluster) string {
+func (b *openBucket) clusterFlag(c *restore.Cluster) string {
 	if c.Branch != "" {
 		return "--branch=" + c.Branch + " "
 	}
@@ -148,26 +143,6 @@ func (b *backups) clusterFlag(c *restore.Cluster) string {
 		return ""
 	}
 	return "--cluster=" + problems.Quote(cli.Escape(c.ID)) + " "
-}
-
-// clusterTable lists clusters, without a final line feed.
-func clusterTable(clusters []*restore.Cluster, target string) string {
-	var text strings.Builder
-	tw := cli.AlignColumns(&text)
-	fmt.Fprint(tw, "  ID\tNAME\tNEWEST BACKUP")
-	for _, c := range clusters {
-		fmt.Fprintf(tw, "\n  %s\t%s\t%s", cli.Escape(c.ID), cli.Escape(cmp.Or(c.Name, "-")), backupTime(c.Newest()))
-		switch {
-		case c.ID == target:
-			fmt.Fprint(tw, "  (the target)")
-		case c.Drill:
-			fmt.Fprint(tw, "  (a drill)")
-		case c.Successor(clusters) != nil:
-			fmt.Fprint(tw, "  (a predecessor)")
-		}
-	}
-	_ = tw.Flush() // A strings.Builder does not fail.
-	return text.String()
 }
 
 // pointInTime is the value of --as-of.
@@ -186,7 +161,7 @@ func (p pointInTime) last() int64 {
 }
 
 // asOfTime returns the value of --as-of.
-func (b *backupSource) asOfTime() (pointInTime, error) {
+func (b *Source) asOfTime() (pointInTime, error) {
 	t, err := cli.ParseMillis("as-of", b.asOf, math.MaxInt64)
 	return pointInTime{t, t%1000 == 0 && !strings.ContainsAny(b.asOf, ".,")}, err
 }
@@ -216,103 +191,18 @@ func forkError(c *restore.Cluster) error {
 	return fmt.Errorf("%w; compare them with barograph backup list, and choose %s", archive.ErrForked, strings.Join(choices, " or "))
 }
 
-func clusterText(c *restore.Cluster) string {
-	text := "cluster " + cli.Escape(c.ID)
-	if c.Name != "" {
-		text = fmt.Sprintf("cluster %s (%s)", cli.Escape(c.Name), cli.Escape(c.ID))
-	}
-	if c.Branch != "" {
-		return "branch " + c.Branch + " of " + text
-	}
-	return text
-}
-
-// backupTime prints the time of a backup exactly, so that --as-of selects that backup.
-func backupTime(t int64) string { return time.UnixMilli(t).UTC().Format("2006-01-02T15:04:05.000Z") }
-
-func secondText(t int64) string { return time.UnixMilli(t).UTC().Format(time.RFC3339) }
-
-// bounds reports which ends of a span are real times. The others stand for no limit.
-func bounds(s series.Span) (start, end bool) {
-	const year0, year10000 = -62167219200_000, 253402300800_000
-	return year0 <= s.Mint && s.Mint < year10000, year0 <= s.Maxt && s.Maxt < year10000
-}
-
-// spanText returns a phrase like "from A to B".
-func spanText(s series.Span) string {
-	switch start, end := bounds(s); {
-	case start && end:
-		return "from " + secondText(s.Mint) + " to " + secondText(s.Maxt)
-	case start:
-		return "since " + secondText(s.Mint)
-	case end:
-		return "until " + secondText(s.Maxt)
-	}
-	return "of all times"
-}
-
-func selectorText(matchers []*labels.Matcher) string {
-	texts := make([]string, len(matchers))
-	for i, m := range matchers {
-		texts[i] = m.String()
-	}
-	return "{" + strings.Join(texts, ",") + "}"
-}
-
-// printDeletions prints the newest n deletions, each with the flags of restore that bring its samples back.
-func printDeletions(w io.Writer, deletions []restore.Deletion, n int, clusterFlag string) {
-	if len(deletions) > n {
-		fmt.Fprintf(w, "  (%s: see barograph backup list --all)\n", cli.Counted(len(deletions)-n, "earlier deletion"))
-	}
-	for _, d := range deletions[max(0, len(deletions)-n):] {
-		selector := cli.Escape(selectorText(d.Matchers))
-		fmt.Fprintf(w, "  %s  %s, samples %s\n", backupTime(d.At), selector, spanText(d.Span))
-		if d.Before == 0 {
-			fmt.Fprintln(w, "    No backup from before this deletion is kept.")
+// eachBranch replaces each cluster whose backups have forked with its branches. If there is one, it says so and fails.
+func eachBranch(w io.Writer, clusters []*restore.Cluster) (all []*restore.Cluster, failed error) {
+	for _, c := range clusters {
+		if len(c.Branches) == 1 {
+			all = append(all, c)
 			continue
 		}
-		fmt.Fprintf(w, "    To undo it, restore with %s--as-of=%s --match=%s\n", clusterFlag, backupTime(d.Before), problems.Quote(selector))
-	}
-}
-
-// printIncomplete says what an incomplete backup may lack. It returns false if the cluster has never completed a backup.
-func printIncomplete(w io.Writer, m *archive.Manifest) bool {
-	switch {
-	case m.Complete:
-		return true
-	case m.CompleteAt == 0:
-		fmt.Fprintln(w, "warning: this backup is incomplete, and there was no complete one before it.")
-	default:
-		fmt.Fprintf(w, "warning: this backup is incomplete. It has everything that was written before %s, but may lack later writes.\n", secondText(m.CompleteAt))
-	}
-	for i, r := range m.Missing {
-		if i == maxListed {
-			rest := series.Span{Mint: r.Mint, Maxt: m.Missing[len(m.Missing)-1].Maxt}
-			fmt.Fprintf(w, "  Samples may be missing in %s %s.\n", cli.Counted(len(m.Missing)-i, "further range"), spanText(rest))
-			break
+		failed = cli.ErrSilent
+		fmt.Fprintf(w, "barograph: %s: %s\n", clusterText(c), archive.ErrForked)
+		for _, b := range c.Branches {
+			all = append(all, c.On(b))
 		}
-		fmt.Fprintf(w, "  Samples %s may be missing.\n", spanText(r.Span()))
 	}
-	return m.CompleteAt != 0
-}
-
-// lossText returns two lines: what is wrong with an object, and what it contains.
-func lossText(l restore.Loss) string {
-	contents := ""
-	switch l.Kind {
-	case restore.KindManifest:
-		contents = "It is the manifest of a backup."
-	case restore.KindCatalog:
-		contents = "It has the rule groups, pushed groups, metadata and deletions."
-	case restore.KindDeletion:
-		contents = "A restore does not leave out the samples of this deletion."
-	case restore.KindList:
-		contents = fmt.Sprintf("It lists the objects with %s %s.", cli.Counted(l.Samples, "sample"), spanText(l.Span))
-	case restore.KindData:
-		contents = fmt.Sprintf("It has %s of %s %s.", cli.Counted(l.Samples, "sample"), cli.Counted(l.Series, "series"), spanText(l.Span))
-	}
-	if l.Fallback != 0 {
-		contents += " The one from " + backupTime(l.Fallback) + " is used instead."
-	}
-	return cli.Escape(l.Err.Error()) + "\n  " + contents
+	return all, failed
 }
