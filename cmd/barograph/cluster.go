@@ -5,24 +5,28 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"net/http"
 	"net/url"
 	"os"
 	"os/signal"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/alecthomas/kingpin/v2"
-	"github.com/alecthomas/units"
 
 	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/cluster/sitestatus"
 	"github.com/barograph-db/barograph/cmd/barograph/cli"
+	"github.com/barograph-db/barograph/cmd/barograph/cli/clusterstatus"
 	"github.com/barograph-db/barograph/cmd/barograph/problems"
+	"github.com/barograph-db/barograph/ingest/site"
+	"github.com/barograph-db/barograph/ingest/standby"
+	"github.com/barograph-db/barograph/storage/base/backoff"
 )
 
-// clusterClient requests the status of a cluster from a node.
+// clusterClient has the flags of the subcommands of cluster, and sends their requests to a node.
 type clusterClient struct {
 	cli.API
 	node   string
@@ -158,7 +162,7 @@ func (c *clusterClient) undrain(s cli.Streams) error {
 }
 
 func (c *clusterClient) drain(s cli.Streams) error {
-	risk, text := drainRisk(c.statusBefore(), c.node), "Moving all shards of %s to other nodes\n"
+	risk, text := clusterstatus.DrainRisk(c.statusBefore(), c.node), "Moving all shards of %s to other nodes\n"
 	if err := c.confirm.Ask(s, risk); err != nil {
 		return err
 	}
@@ -259,6 +263,25 @@ func (c *clusterClient) show(ctx context.Context, s cli.Streams) error {
 	})
 }
 
+// status requests the status of the cluster, or that of a standalone node.
+func (c *clusterClient) status(ctx context.Context, st *cluster.Status) error {
+	err := c.Do(ctx, http.MethodGet, "cluster/status", nil, st)
+	if alone := (*cli.StandaloneError)(nil); !errors.As(err, &alone) {
+		return err
+	}
+	if c.Do(ctx, http.MethodGet, "status/nodes", nil, st) == nil {
+		return nil
+	}
+	return err
+}
+
+// statusBefore returns the status before a change. It is empty if the request fails, which the change then reports.
+func (c *clusterClient) statusBefore() *cluster.Status {
+	var s cluster.Status
+	_ = c.Do(context.Background(), http.MethodGet, "status/nodes", nil, &s)
+	return &s
+}
+
 // follow requests the status repeatedly and passes it to look, until look returns true or the context ends. After its
 // first response the node may be unreachable for a while, or without a limit for --watch.
 func (c *clusterClient) follow(ctx context.Context, look func(*cluster.Status, error) (end bool, err error)) error {
@@ -292,19 +315,13 @@ func (c *clusterClient) print(ctx context.Context, w io.Writer, s *cluster.Statu
 		}{s, append([]problems.Problem{}, c.problems(ctx, s)...)})
 	}
 	if s.Cluster == "" {
-		if s.Standby != nil {
-			printStandby(w, s, time.Now())
-		} else {
-			fmt.Fprintln(w, "This node is standalone.")
-		}
-		printFinalized(w, s)
-		printProblems(w, c.problems(ctx, s), time.Now())
+		clusterstatus.PrintStandalone(w, s, c.problems(ctx, s), time.Now())
 		return nil
 	}
-	if err := printStatus(w, s, c.problems(ctx, s), time.Now()); err != nil {
+	if err := clusterstatus.Print(w, s, c.problems(ctx, s), time.Now()); err != nil {
 		return err
 	}
-	printRegroupAdvice(w, s, c.flags())
+	clusterstatus.PrintRegroupAdvice(w, s, c.flags())
 	return nil
 }
 
@@ -339,168 +356,221 @@ func withURLFlags(command, flags string) string {
 	return strings.TrimSuffix(command[:at]+flags+" "+rest, " ")
 }
 
-// printStatus prints a line about the cluster, a table of nodes, and the problems.
-func printStatus(w io.Writer, s *cluster.Status, wrong []problems.Problem, now time.Time) error {
-	fmt.Fprintf(w, "cluster %s, region %s, epoch %d: %d shards, replication factor %d\n\n",
-		cli.Escape(s.Cluster), cli.Escape(s.Region), s.Epoch, s.Shards, s.ReplicationFactor)
-	if s.Standby != nil {
-		printStandby(w, s, now)
-		fmt.Fprintln(w)
-	}
-	tw := cli.AlignColumns(w)
-	fmt.Fprintln(tw, "NODE\tZONE\tADDRESS\tHEALTH\tFOR\tSTATE\tRAFT\tSHARDS\tCOPYING\tVERSION\tID")
-	whole := s.ClusterID != "" && s.Waits == "" && s.Leader != "" && s.Moving+s.Waiting+s.Thin+s.Unwritable+s.Unreadable == 0
-	for _, n := range s.Nodes {
-		raft := "follower"
-		switch {
-		case n.ID == s.Leader:
-			raft = "leader"
-		case n.Voter:
-			raft = "voter"
-		}
-		name := n.Name
-		if n.ID == s.Self {
-			name += " *"
-		}
-		health := n.Health
-		switch {
-		case n.Incompatible && health == "alive":
-			health = "incompatible"
-		case n.State == "outside" && health != "alive" && health != "suspect": // It was removed, or never added.
-			health = "gone"
-			if !n.Voter {
-				raft = "-"
+// progressInterval is the time between two lines about the same phase of a switch.
+const progressInterval = 5 * time.Second
+
+// promotion is barograph cluster promote.
+type promotion struct {
+	*clusterClient
+	check, now bool
+
+	// The last line of progress.
+	phase, line string
+	printed     time.Time
+}
+
+func newPromoteCommand(group *kingpin.CmdClause, c *clusterClient) command {
+	p := &promotion{clusterClient: c}
+	clause := group.Command("promote", "Make a standby or an active secondary the primary. If the primary is up, a standby catches up first, and the two swap their roles.")
+	c.Register(clause)
+	c.confirm.Register(clause)
+	clause.Flag("check", "Change nothing, and say whether a failover would work. The exit code is 1 if there are findings.").BoolVar(&p.check)
+	clause.Flag("force", "Replace a live primary although it has a longer retention or rejects this site's credentials, promote a standby that has replicated nothing, has missed deletions or has an invalid configuration, or keep the role of a primary whose successor is down.").BoolVar(&c.force)
+	clause.Flag("now", "Do not catch up first. What is missing is fetched afterwards.").BoolVar(&p.now)
+	clause.Flag("wait", "Show the progress until the node accepts writes. With --no-wait, the switch runs in the background.").Default("true").BoolVar(&c.wait)
+	return command{clause: clause, run: p.run}
+}
+
+func (p *promotion) run(s cli.Streams) error {
+	if !p.check && !p.force {
+		if role := p.statusBefore().Standby; role != nil {
+			if err := p.confirm.Ask(s, role.PromotionRisk); err != nil {
+				return err
 			}
 		}
-		whole = whole && health != "incompatible" && len(n.Gaps) == 0 && !n.BringsSamples
-		fmt.Fprintf(tw, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%d\t%d\t%s\t%s\n", cli.Escape(name), cli.Escape(n.Zone), n.Address,
-			health, since(n.Since, now), n.State, raft, n.Replicas, n.Filling, cli.Escape(n.Software), n.ID)
 	}
-	if err := tw.Flush(); err != nil {
+
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
+	defer stop()
+	if p.check {
+		return p.runCheck(ctx, s)
+	}
+
+	form := url.Values{"wait": {"false"}, "force": {strconv.FormatBool(p.force)}, "now": {strconv.FormatBool(p.now)}}
+	if err := p.Do(ctx, http.MethodPost, "cluster/promote", form, nil); err != nil {
 		return err
 	}
-	printFinalized(w, s)
-	if err := printMoves(w, s); err != nil {
+	if !p.wait {
+		_, err := fmt.Fprintln(s.Out, "The promotion has begun. See barograph cluster status.")
 		return err
 	}
-	printGaps(w, s)
-	for i := range wrong { // The node checks for problems every few seconds, so they may be older than the status.
-		whole = whole && !slices.Contains([]string{"writes-fail", "queries-fail", "shards-missing", "shards-thin"}, wrong[i].ID)
+
+	st, err := p.awaitRole(ctx, func(role *cluster.StandbyStatus) (bool, error) {
+		if role.Phase == "" && role.Promoted.IsZero() && role.Abandoned != "" {
+			return false, fmt.Errorf("this site stays a standby, because %s; see barograph cluster status before you run the command again", role.Abandoned)
+		}
+		p.printProgress(s, role)
+		return role.Phase == "" && !role.Promoted.IsZero(), nil
+	})
+	if ctx.Err() != nil {
+		return errors.New("interrupted; the switch goes on by itself: see barograph cluster status, or cancel it with barograph cluster demote")
 	}
-	switch {
-	case whole:
-		fmt.Fprintln(w, "\nAll shards are complete.")
-	case s.Moving+s.Waiting > 0:
-		fmt.Fprintf(w, "\n%d shard moves are in progress, %d are waiting\n", s.Moving, s.Waiting)
+	if err != nil {
+		return err
 	}
-	printNeededNodes(w, s)
-	printProblems(w, wrong, now)
+	clusterstatus.PrintSite(s.Out, st, time.Now())
 	return nil
 }
 
-// printFinalized says that the last upgrade is finalized. If it is not, a problem has the details.
-func printFinalized(w io.Writer, s *cluster.Status) {
-	if u := s.Upgrade; u != nil && u.Finalized {
-		fmt.Fprintf(w, "\n%s\n", cli.Escape(u.String()))
+func (p *promotion) printProgress(s cli.Streams, role *cluster.StandbyStatus) {
+	line := clusterstatus.PhaseText(role)
+	if line == "" || line == p.line || role.Phase == p.phase && time.Since(p.printed) < progressInterval {
+		return
 	}
+	fmt.Fprintln(s.Err, line)
+	p.phase, p.line, p.printed = role.Phase, line, time.Now()
 }
 
-// printProblems prints each problem with its solution.
-func printProblems(w io.Writer, list []problems.Problem, now time.Time) {
-	for _, p := range list {
-		head := strings.ToUpper(string(p.Severity))
-		if !p.Since.IsZero() {
-			head += ", for " + since(p.Since, now)
+// awaitRole polls the status through the node's restart, until the node is ready and reached returns true.
+func (c *clusterClient) awaitRole(ctx context.Context, reached func(*cluster.StandbyStatus) (bool, error)) (*cluster.Status, error) {
+	for heard := time.Now(); ; {
+		// This path answers only once the node has started, unlike that of the status.
+		ready := c.Do(ctx, http.MethodGet, "status/buildinfo", nil, nil) == nil
+		var st cluster.Status
+		err := c.Do(ctx, http.MethodGet, "status/nodes", nil, &st)
+		if err == nil {
+			heard = time.Now()
+		} else if cli.IsDenied(err) || time.Since(heard) > patientFor {
+			return nil, fmt.Errorf("the request was accepted, but its outcome is unknown: %w", err)
 		}
-		fmt.Fprintf(w, "\n%s: %s\n    %s\n", head, cli.Escape(p.Text), cli.Escape(p.Mend))
-		if p.Command != "" {
-			fmt.Fprintf(w, "    $ %s\n", cli.Escape(p.Command))
-		}
-	}
-}
 
-// since returns how long ago a time was, or that it is unknown.
-func since(t, now time.Time) string {
-	if t.IsZero() {
-		return "-"
-	}
-	return now.Sub(t).Round(time.Second).String()
-}
-
-// printMoves prints a progress bar for each node that receives shards, and how much draining nodes still have.
-func printMoves(w io.Writer, s *cluster.Status) error {
-	tw := cli.AlignColumns(w)
-	for i := range s.Nodes {
-		n := &s.Nodes[i]
-		if i == 0 && s.Moving+s.Waiting > 0 {
-			fmt.Fprintln(w)
-		}
-		name := cli.Escape(n.Name)
-		if n.Filling+n.Waiting > 0 {
-			share := filled(n)
-			fmt.Fprintf(tw, "%s\t%s\t%3.0f%%\thas %d of %d shards; %d waiting, %d being copied%s\n",
-				name, bar(share), math.Floor(100*share), n.Replicas-n.Filling, n.Replicas+n.Waiting, n.Waiting, n.Filling, copyProgress(n.Copy))
-		}
-		if n.Leaving > 0 {
-			fmt.Fprintf(tw, "%s\t\t\t%d shards to move away\n", name, n.Leaving)
-		}
-	}
-	return tw.Flush()
-}
-
-// copyProgress describes the shards that a node is copying. It is empty until the node has reported some data.
-func copyProgress(c *cluster.Filling) string {
-	if c == nil || c.Bytes == 0 {
-		return ""
-	}
-	return fmt.Sprintf(" (%d of %d days; %s received)", c.DaysDone, c.DaysDone+c.DaysLeft, units.Base2Bytes(c.Bytes).Round(1))
-}
-
-// maxGapsShown is the most gaps of a node that are printed.
-const maxGapsShown = 5
-
-// printGaps prints for which times nodes lack samples, or may lack some.
-func printGaps(w io.Writer, s *cluster.Status) {
-	text := func(t *time.Time, never string) string {
-		if t == nil {
-			return never
-		}
-		return t.Format(time.RFC3339)
-	}
-	down := slices.ContainsFunc(s.Nodes, func(n cluster.NodeStatus) bool { return n.Health != "alive" && n.State != "outside" })
-	first := true
-	for _, n := range s.Nodes {
-		for i, g := range n.Gaps {
-			if down && n.Health == "alive" && g.From != nil && g.To == nil {
-				continue // Every live node has this gap, since it can't ask the one that is down for hints.
+		if st.Standby != nil && ready {
+			if done, err := reached(st.Standby); done || err != nil {
+				return &st, err
 			}
-			if first {
-				fmt.Fprintln(w)
-				first = false
-			}
-			if i == maxGapsShown {
-				fmt.Fprintf(w, "%s may lack samples in %d more time ranges\n", cli.Escape(n.Name), len(n.Gaps)-i)
-				break
-			}
-			fmt.Fprintf(w, "%s may lack samples from %s to %s\n", cli.Escape(n.Name), text(g.From, "the beginning"), text(g.To, "now"))
+		}
+		if !backoff.Sleep(ctx, c.every/2) {
+			return nil, ctx.Err()
 		}
 	}
-	if !first && down {
-		fmt.Fprintln(w, "This is expected while a node is down, and does not mean that samples are lost. Queries for these times read other replicas.")
-	}
 }
 
-// filled returns which part of its shards a node has. A shard that is being copied counts by the days that are copied.
-func filled(n *cluster.NodeStatus) float64 {
-	have := float64(n.Replicas - n.Filling)
-	if c := n.Copy; c != nil && c.DaysDone+c.DaysLeft > 0 {
-		have += float64(n.Filling) * float64(c.DaysDone) / float64(c.DaysDone+c.DaysLeft)
+func (p *promotion) runCheck(ctx context.Context, s cli.Streams) error {
+	var r site.Readiness
+	p.NoTimeout = true
+	if err := p.Do(ctx, http.MethodPost, "cluster/check-promotion", nil, &r); err != nil {
+		return err
 	}
-	return have / float64(n.Replicas+n.Waiting)
+
+	if !r.Active {
+		fmt.Fprintf(s.Out, "Lag: %s. ", time.Duration(r.LagSeconds)*time.Second)
+	}
+	fmt.Fprintf(s.Out, "Backlog: %s of history.\n", cli.BacklogText(float64(r.BacklogSeconds)))
+	for _, finding := range r.Findings {
+		fmt.Fprintln(s.Out, "-", cli.Escape(finding))
+	}
+	if len(r.Findings) > 0 {
+		return errors.New("a failover to this site may not work as expected; nothing was changed")
+	}
+	_, err := fmt.Fprintln(s.Out, "A failover to this site would work. Nothing was changed.")
+	return err
 }
 
-func bar(share float64) string {
-	const width = 30
-	full := int(share * width)
-	return "[" + strings.Repeat("#", full) + strings.Repeat(".", width-full) + "]"
+func newDemoteCommand(group *kingpin.CmdClause, c *clusterClient) command {
+	clause := group.Command("demote", "Make a primary a standby, for example after a drill. On a standby, cancel a promotion that is under way.")
+	c.Register(clause)
+	c.confirm.Register(clause)
+	return command{clause: clause, run: c.demote}
+}
+
+func (c *clusterClient) demote(s cli.Streams) error {
+	role := c.statusBefore().Standby
+	if err := c.confirm.Ask(s, clusterstatus.DemotionRisk(role)); err != nil {
+		return err
+	}
+	if role != nil && role.Active != nil {
+		return c.act(s, "demote", "This site is a secondary, and goes on working. Unless the other site is the primary, run barograph cluster promote there.")
+	}
+	if role != nil && (role.Phase == string(standby.CatchingUp) || role.Phase == string(standby.TakingOver)) {
+		return c.act(s, "demote", "The promotion is cancelled, and this site stays a standby. If the primary has stopped accepting writes, it resumes within two minutes.")
+	}
+	if role != nil && role.Promoted.IsZero() {
+		return c.act(s, "demote", "This site is a standby, and no promotion is under way.")
+	}
+	text := "This site is a standby now. Its nodes restart, and then follow the primary."
+	if role == nil {
+		return c.act(s, "demote", text)
+	}
+
+	i := slices.IndexFunc(role.Sites, func(o sitestatus.OtherSite) bool { return o.Primary })
+	switch {
+	case i < 0 && role.Term > 0:
+		text += "\nIt sees no primary at the moment. If there is none, run barograph cluster promote at the site that is to take over."
+	case role.Drill:
+		text += "\nEnable its notifications again, so that it can page."
+	case role.Term != 0 && role.Sites[i].Term != 0 && !role.Sites[i].Reaches:
+		text += "\nThe primary does not reach this site. Unless its barograph.follow names this site, it will not fetch what only this site has accepted."
+	case role.Term == 0 || role.Sites[i].Term == 0:
+		text += "\nThe primary will not fetch what only this site has accepted. To recover those samples, import a snapshot of this site there."
+	}
+	return c.act(s, "demote", text)
+}
+
+// regroupCommand shows, starts and pauses regrouping.
+type regroupCommand struct {
+	*clusterClient
+	start, pause bool
+}
+
+func newRegroupCommand(group *kingpin.CmdClause, c *clusterClient) command {
+	r := &regroupCommand{clusterClient: c}
+	clause := group.Command("regroup", "Move replicas into replica groups, so that each node shares shards with only a few others. "+
+		"Without --start or --pause, only show how much data would be copied.")
+	c.Register(clause)
+	clause.Flag("start", "Start or resume regrouping, which continues in the background.").BoolVar(&r.start)
+	clause.Flag("pause", "Pause regrouping and cancel the copies in progress.").BoolVar(&r.pause)
+	clause.Flag("format", "Output format: table or json.").Default("table").EnumVar(&c.format, "table", "json")
+	return command{clause: clause, run: r.run}
+}
+
+func (r *regroupCommand) run(s cli.Streams) error {
+	if r.start && r.pause {
+		return errors.New("use either --start or --pause")
+	}
+	ctx := context.Background()
+	var plan cluster.RegroupPlan
+	if err := r.Do(ctx, http.MethodGet, "cluster/regroup", nil, &plan); err != nil {
+		if errors.As(err, new(*cli.StandaloneError)) && r.Do(ctx, http.MethodGet, "cluster/status", nil, nil) == nil {
+			return errors.New("regrouping requires that all nodes are upgraded, and this node is not")
+		}
+		return err
+	}
+	if r.format == "table" {
+		if err := clusterstatus.PrintRegroupPlan(s.Out, &plan); err != nil {
+			return err
+		}
+	}
+	var err error
+	switch {
+	case r.start:
+		plan.Layout, err = "grouped", r.Do(ctx, http.MethodPost, "cluster/regroup", nil, nil)
+	case r.pause:
+		plan.Layout, err = "paused", r.Do(ctx, http.MethodPost, "cluster/regroup/pause", nil, nil)
+	}
+	if err != nil {
+		return err
+	}
+	if r.format == "json" {
+		return cli.PrintJSON(s.Out, plan)
+	}
+	switch {
+	case plan.Replicas == 0:
+	case plan.Layout == "grouped":
+		_, err = fmt.Fprintf(s.Out, "\nRegrouping continues in the background. To follow it: barograph cluster status --watch%s\n", r.flags())
+	case plan.Layout == "paused":
+		_, err = fmt.Fprintf(s.Out, "\nRegrouping is paused. To resume it: barograph cluster regroup --start%s\n", r.flags())
+	default:
+		_, err = fmt.Fprintf(s.Out, "\nNothing was changed. To start: barograph cluster regroup --start%s\n", r.flags())
+	}
+	return err
 }

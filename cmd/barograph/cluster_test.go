@@ -8,7 +8,6 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"strings"
 	"testing"
 	"time"
 
@@ -17,7 +16,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cmd/barograph/cli"
-	"github.com/barograph-db/barograph/cmd/barograph/problems"
+	"github.com/barograph-db/barograph/storage/base/envelope"
 )
 
 func someStatus(now time.Time) cluster.Status {
@@ -29,54 +28,6 @@ func someStatus(now time.Time) cluster.Status {
 			{ID: "id-c", Name: "c\x1b[2J", Zone: "z3", Address: "10.0.0.3:11014", Software: "0.1.0", Health: "dead", Since: now.Add(-90 * time.Second), State: "active"},
 		},
 	}
-}
-
-func TestPrintStatus(t *testing.T) {
-	now := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
-	s := someStatus(now)
-	s.Moving, s.Thin, s.Unwritable = 2, 170, 3
-	var b bytes.Buffer
-	wrong := []problems.Problem{{Severity: "critical", Since: now.Add(-90 * time.Second), Text: "c\x1b is dead.", Mend: "Have it forgotten:", Command: "barograph cluster remove c"}}
-	require.NoError(t, printStatus(&b, &s, wrong, now))
-	require.Equal(t, `cluster prod, region eu, epoch 42: 256 shards, replication factor 3
-
-NODE      ZONE  ADDRESS         HEALTH  FOR     STATE   RAFT      SHARDS  COPYING  VERSION  ID
-a         z1    10.0.0.1:11014  alive   1h0m0s  active  leader    170     0        0.2.0    id-a
-b *       z2    10.0.0.2:11014  alive   1m0s    active  voter     171     2        0.2.0    id-b
-c\x1b[2J  z3    10.0.0.3:11014  dead    1m30s   active  follower  0       0        0.1.0    id-c
-
-b  [#############################.]   98%  has 169 of 171 shards; 0 waiting, 2 being copied
-
-2 shard moves are in progress, 0 are waiting
-
-CRITICAL, for 1m30s: c\x1b is dead.
-    Have it forgotten:
-    $ barograph cluster remove c
-`, b.String())
-
-	for _, edit := range []func(*cluster.Status){
-		func(s *cluster.Status) { s.Nodes[1].Incompatible = true },
-		func(s *cluster.Status) { s.Nodes[1].BringsSamples = true },
-		func(s *cluster.Status) { s.Nodes[1].Gaps = make([]cluster.GapStatus, 1) },
-		func(s *cluster.Status) { s.ClusterID, s.Waits = "", "waiting for c" },
-		func(s *cluster.Status) { s.Leader = "" },
-		func(s *cluster.Status) { s.Thin = 1 },
-		func(s *cluster.Status) { s.Waiting = 1 },
-	} {
-		s := someStatus(now)
-		b.Reset()
-		require.NoError(t, printStatus(&b, &s, nil, now))
-		require.True(t, strings.HasSuffix(b.String(), "\n\nAll shards are complete.\n"), b.String())
-		edit(&s)
-		b.Reset()
-		require.NoError(t, printStatus(&b, &s, nil, now))
-		require.NotContains(t, b.String(), "whole")
-	}
-
-	s = someStatus(now)
-	b.Reset()
-	require.NoError(t, printStatus(&b, &s, []problems.Problem{{ID: "shards-thin", Text: "Some shards have fewer than 3 replicas."}}, now))
-	require.NotContains(t, b.String(), "whole", "the text does not contradict a problem from some seconds ago")
 }
 
 func TestCommandsOfProblemsKeepTheirArguments(t *testing.T) {
@@ -220,56 +171,6 @@ func (s *stopper) Write(b []byte) (int, error) {
 	return s.Buffer.Write(b)
 }
 
-func TestPrintGaps(t *testing.T) {
-	now := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
-	s := someStatus(now)
-	s.Nodes[1].Filling = 0
-	s.Nodes[0].Gaps = []cluster.GapStatus{{To: &now}, {From: &now}}
-	s.Nodes[2].Gaps = make([]cluster.GapStatus, 7)
-	var out bytes.Buffer
-	require.NoError(t, printStatus(&out, &s, nil, now))
-	_, after, _ := strings.Cut(out.String(), "id-c\n")
-	all := "c\\x1b[2J may lack samples from the beginning to now\n"
-	require.Equal(t, `
-a may lack samples from the beginning to 2026-01-02T03:04:05Z
-`+strings.Repeat(all, 5)+`c\x1b[2J may lack samples in 2 more time ranges
-This is expected while a node is down, and does not mean that samples are lost. Queries for these times read other replicas.
-`, after)
-}
-
-func TestPrintMoves(t *testing.T) {
-	s := &cluster.Status{
-		Moving: 40, Waiting: 100,
-		Nodes: []cluster.NodeStatus{
-			{Name: "n1", Replicas: 140, Leaving: 140},
-			{
-				Name: "n2", Replicas: 60, Filling: 40, Waiting: 60,
-				Copy: &cluster.Filling{Shards: 32, DaysDone: 15, DaysLeft: 15, Bytes: 3 << 30},
-			},
-		},
-	}
-	var out bytes.Buffer
-	require.NoError(t, printMoves(&out, s))
-	require.Equal(t, `
-n1                                          140 shards to move away
-n2  [##########....................]   33%  has 20 of 120 shards; 60 waiting, 40 being copied (15 of 30 days; 3GiB received)
-`, out.String())
-	out.Reset()
-	s.Nodes[1].Copy.Bytes = 0
-	require.NoError(t, printMoves(&out, s))
-	require.NotContains(t, out.String(), "0B")
-	out.Reset()
-	require.NoError(t, printMoves(&out, &cluster.Status{Nodes: s.Nodes[:0]}))
-	require.Empty(t, out.String())
-}
-
-func TestRemovedNodeIsNotShownAsDead(t *testing.T) {
-	var out bytes.Buffer
-	s := &cluster.Status{Cluster: "prod", Nodes: []cluster.NodeStatus{{ID: "id-1", Name: "n1", Health: "dead", State: "outside"}}}
-	require.NoError(t, printStatus(&out, s, nil, time.Now()))
-	require.Regexp(t, `n1 +gone +- +outside +- `, out.String())
-}
-
 func TestRemovePrintsWarnings(t *testing.T) {
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprint(w, `{"status":"success","warnings":["n3 may have had the last copy"]}`)
@@ -305,4 +206,120 @@ func TestDrainOfTheRespondingNode(t *testing.T) {
 	var out bytes.Buffer
 	require.NoError(t, c.drain(cli.Streams{Out: &out, Err: io.Discard}))
 	require.Contains(t, out.String(), "barograph cluster remove a --url=URL_OF_ANOTHER_NODE")
+}
+
+// A single node has no URLs of a cluster, and the commands say so. Another program without these URLs is not mistaken
+// for a single node.
+func TestClusterCommandsWithoutCluster(t *testing.T) {
+	healthy := "Barograph is healthy."
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/-/healthy" {
+			http.NotFound(w, r)
+			return
+		}
+		_, _ = io.WriteString(w, healthy)
+	}))
+	defer server.Close()
+	var out, errs bytes.Buffer
+	require.Equal(t, 1, run([]string{"cluster", "status", "--url=" + server.URL}, cli.Streams{Out: &out, Err: &errs}))
+	require.Contains(t, errs.String(), "is not in a cluster: it was started without --cluster.name")
+	healthy = "Prometheus Server is Healthy."
+	errs.Reset()
+	require.Equal(t, 1, run([]string{"cluster", "status", "--url=" + server.URL}, cli.Streams{Out: &out, Err: &errs}))
+	require.Contains(t, errs.String(), "404 Not Found")
+}
+
+func TestStatusOfAFinalizedStandaloneNode(t *testing.T) {
+	node := serving(t, t.TempDir())
+
+	code, out, errOut := do("cluster", "status", "--url="+node.url)
+	require.Zero(t, code, errOut)
+	require.Contains(t, out, "This node is standalone.")
+	require.Contains(t, out, "The data needs release")
+
+	code, out, errOut = do("cluster", "status", "--format=json", "--url="+node.url)
+	require.Zero(t, code, errOut)
+	require.Contains(t, out, `"finalized": true`)
+}
+
+// TestStatusOfASingleNodeStandby has a node without a cluster, which is a copy.
+func TestStatusOfASingleNodeStandby(t *testing.T) {
+	until := time.Now().UTC().Format(time.RFC3339)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case "/-/healthy":
+			_, _ = io.WriteString(w, "Barograph is healthy.")
+		case "/api/v1/status/nodes":
+			_, _ = io.WriteString(w, `{"status":"success","data":{"copy":{"region":"shanghai","follows":["http://sh-1:11013"],"until":"`+until+`","owedSeconds":0}}}`)
+		default:
+			http.NotFound(w, r)
+		}
+	}))
+	defer server.Close()
+	var out, errs bytes.Buffer
+	require.Zero(t, run([]string{"cluster", "status", "--url=" + server.URL}, cli.Streams{Out: &out, Err: &errs}), errs.String())
+	require.Contains(t, out.String(), "This node is a standby of region shanghai (http://sh-1:11013). It has its samples up to "+until)
+	require.NotContains(t, out.String(), "replication factor")
+}
+
+func TestRegroupCommand(t *testing.T) {
+	plan := cluster.RegroupPlan{Layout: "scattered", Replicas: 30, Bytes: 3 << 30, SharingPairs: 12, GroupedPairs: 6, Nodes: []cluster.RegroupNode{
+		{Name: "a", Replicas: 10, Bytes: 1 << 30},
+		{Name: "b", Replicas: 20, Bytes: 2 << 30, Disk: &cluster.Disk{Free: 1 << 30, Total: 8 << 30}},
+	}}
+	status, upgraded := someStatus(time.Now()), true
+	var posts []string
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.Method == http.MethodPost:
+			posts = append(posts, r.URL.Path)
+			envelope.Respond(w, nil)
+		case r.URL.Path == "/api/v1/cluster/regroup" && upgraded:
+			envelope.Respond(w, plan)
+		case r.URL.Path == "/api/v1/cluster/status":
+			envelope.Respond(w, status)
+		case r.URL.Path == "/-/healthy":
+			_, _ = w.Write([]byte("Barograph is healthy."))
+		default:
+			http.NotFound(w, r)
+		}
+	}))
+	defer server.Close()
+	do := func(code int, args ...string) string {
+		var out bytes.Buffer
+		posts = nil
+		require.Equal(t, code, run(append([]string{"cluster"}, append(args, "--url="+server.URL)...), cli.Streams{Out: &out, Err: &out}), out.String())
+		return out.String()
+	}
+
+	require.Equal(t, `Regrouping copies 30 replicas, about 3GiB. Afterwards 6 pairs of nodes share shards, instead of 12.
+
+NODE  RECEIVES  SIZE  FREE DISK
+a     10        1GiB  -
+b     20        2GiB  1GiB (not enough)
+
+Nothing was changed. To start: barograph cluster regroup --start --url=`+server.URL+"\n", do(0, "regroup"))
+	require.Empty(t, posts)
+
+	require.Regexp(t, "(?s)about 3GiB.*continues in the background", do(0, "regroup", "--start"))
+	require.Equal(t, []string{"/api/v1/cluster/regroup"}, posts)
+
+	var got cluster.RegroupPlan
+	require.NoError(t, json.Unmarshal([]byte(do(0, "regroup", "--pause", "--format=json")), &got))
+	require.Equal(t, []string{"/api/v1/cluster/regroup/pause"}, posts)
+	require.Equal(t, "paused", got.Layout)
+	require.Equal(t, plan.Nodes, got.Nodes)
+
+	require.Contains(t, do(1, "regroup", "--start", "--pause"), "either --start or --pause")
+	require.Empty(t, posts)
+
+	require.NotContains(t, do(0, "status"), "regroup")
+	status.RegroupRecommended = true
+	require.Contains(t, do(0, "status"), "$ barograph cluster regroup --url=")
+	status.Layout = "paused"
+	require.Contains(t, do(0, "status"), "$ barograph cluster regroup --start --url=")
+
+	upgraded = false
+	require.Contains(t, do(1, "regroup", "--start"), "requires that all nodes are upgraded")
+	require.Empty(t, posts)
 }

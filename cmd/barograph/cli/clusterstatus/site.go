@@ -1,12 +1,9 @@
-package main
+package clusterstatus
 
 import (
 	"cmp"
-	"context"
-	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"strings"
 	"time"
 
@@ -16,26 +13,14 @@ import (
 	"github.com/barograph-db/barograph/ingest/standby"
 )
 
-// status requests the status of the cluster, or that of a standalone node.
-func (c *clusterClient) status(ctx context.Context, st *cluster.Status) error {
-	err := c.Do(ctx, http.MethodGet, "cluster/status", nil, st)
-	if alone := (*cli.StandaloneError)(nil); !errors.As(err, &alone) {
-		return err
-	}
-	if c.Do(ctx, http.MethodGet, "status/nodes", nil, st) == nil {
-		return nil
-	}
-	return err
-}
-
-// printStandby prints the role of a site with barograph.follow, and what it knows of the others.
-func printStandby(w io.Writer, s *cluster.Status, now time.Time) {
+// PrintSite prints the role of a site with barograph.follow, and what it knows of the others.
+func PrintSite(w io.Writer, s *cluster.Status, now time.Time) {
 	c := s.Standby
 	printRole(w, s, now)
 	for _, other := range c.Sites {
 		fmt.Fprintf(w, "The site at %s is %s.\n", cli.Escape(other.URL), roleText(other))
 	}
-	if line := phaseText(c); line != "" {
+	if line := PhaseText(c); line != "" {
 		fmt.Fprintln(w, line)
 	} else if c.Error != "" && c.PrimaryDown == nil && (c.Active == nil || c.Active.OtherDown == nil) {
 		fmt.Fprintf(w, "The other site cannot be read: %s\n", cli.Escape(c.Error))
@@ -106,4 +91,58 @@ func printRole(w io.Writer, s *cluster.Status, now time.Time) {
 	}
 	fmt.Fprintf(w, "This %s is a standby of region %s%s. It has its samples up to %s (%s ago)%s.\n",
 		what, region, from, c.Until.Format(time.RFC3339), since(c.Until, now), older)
+}
+
+// printActiveRole prints the role of one of two active sites.
+func printActiveRole(w io.Writer, c *cluster.StandbyStatus, what, region string) {
+	if c.Promoted.IsZero() {
+		fmt.Fprintf(w, "This %s is the active secondary of region %s.\n", what, region)
+	} else {
+		fmt.Fprintf(w, "This %s has been the active primary of region %s since %s%s.\n", what, region, c.Promoted.Format(time.RFC3339), termText(c.Term))
+	}
+
+	a := c.Active
+	if a.OtherDown != nil {
+		fmt.Fprintf(w, "The other site %s.\n", cli.Escape(a.OtherDown.Describe()))
+	}
+	if a.Notifies {
+		fmt.Fprintln(w, "This site sends the notifications.")
+	}
+	switch {
+	case c.BacklogSeconds > 0:
+		fmt.Fprintf(w, "It has yet to copy or compare %s of history from the other site.\n", cli.BacklogText(float64(c.BacklogSeconds)))
+	case a.Unfilled:
+		fmt.Fprintln(w, "It has yet to copy what it has missed from the other site.")
+	}
+}
+
+// PhaseText describes the step of a switch, or returns "".
+func PhaseText(role *cluster.StandbyStatus) string {
+	switch standby.Phase(role.Phase) {
+	case standby.CatchingUp:
+		if len(role.Sites) == 0 {
+			return "Catching up, but the primary does not respond. If it is lost, run the command again with --now."
+		}
+		text := "Catching up, while the primary still accepts writes."
+		if role.BacklogSeconds > 0 {
+			text += fmt.Sprintf(" Left to copy or compare: %s of history.", cli.BacklogText(float64(role.BacklogSeconds)))
+		}
+		if role.Unmerged {
+			text += " The primary is still fetching this site's writes from the last switch."
+		}
+		if role.Error != "" {
+			text += " The last attempt failed: " + cli.Escape(role.Error)
+		}
+		return text
+	case standby.TakingOver:
+		if role.Active != nil {
+			return "Taking over: the other site is about to become the secondary."
+		}
+		return "Taking over: the primary stops accepting writes, and is read for the last time."
+	case standby.HandingOver:
+		return "Handing over: this site accepts no writes, and waits for the other one to take over."
+	case sitestatus.Restarting:
+		return "The nodes are restarting in their new role."
+	}
+	return ""
 }

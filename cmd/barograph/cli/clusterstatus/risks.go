@@ -1,28 +1,16 @@
-package main
+package clusterstatus
 
 import (
-	"context"
 	"fmt"
-	"io"
-	"net/http"
 	"slices"
-	"strings"
 
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cluster/sitestatus"
-	"github.com/barograph-db/barograph/cmd/barograph/cli"
 	"github.com/barograph-db/barograph/cmd/barograph/problems"
 )
 
-// statusBefore returns the status before a change. It is empty if the request fails, which the change then reports.
-func (c *clusterClient) statusBefore() *cluster.Status {
-	var s cluster.Status
-	_ = c.Do(context.Background(), http.MethodGet, "status/nodes", nil, &s)
-	return &s
-}
-
-// drainRisk says which redundancy the drain of a node gives up, or returns "".
-func drainRisk(s *cluster.Status, node string) string {
+// DrainRisk says which redundancy the drain of a node gives up, or returns "".
+func DrainRisk(s *cluster.Status, node string) string {
 	var drained *cluster.NodeStatus
 	others, zones := 0, map[string]bool{}
 	for i, n := range s.Nodes {
@@ -55,8 +43,8 @@ func drainRisk(s *cluster.Status, node string) string {
 	return risk + " A reboot needs no drain. To undo a drain, run barograph cluster undrain " + problems.Quote(node)
 }
 
-// demotionRisk warns if no primary would be left.
-func demotionRisk(role *cluster.StandbyStatus) string {
+// DemotionRisk warns if no primary would be left.
+func DemotionRisk(role *cluster.StandbyStatus) string {
 	if role == nil || role.Promoted.IsZero() || role.Drill || role.Phase != "" {
 		return ""
 	}
@@ -69,21 +57,4 @@ func demotionRisk(role *cluster.StandbyStatus) string {
 		consequence = "no site will write backups"
 	}
 	return "this site sees no other primary, so " + consequence + " until you promote one. To switch sites, only run barograph cluster promote at the other one."
-}
-
-// printNeededNodes names the nodes without which writes would fail.
-func printNeededNodes(w io.Writer, s *cluster.Status) {
-	const maxNamed = 5
-	var needed []string
-	for _, n := range s.Nodes {
-		if n.NeededToWrite {
-			needed = append(needed, cli.Escape(n.Name))
-		}
-	}
-	if len(needed) > maxNamed {
-		needed = append(needed[:maxNamed], "some others")
-	}
-	if len(needed) > 0 {
-		fmt.Fprintf(w, "\nStopping %s would stop writes.\n", strings.Join(needed, " or "))
-	}
 }
