@@ -1,15 +1,21 @@
 package main
 
 import (
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/grafana/regexp"
 	"github.com/prometheus/prometheus/model/relabel"
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cluster/loopback"
 	"github.com/barograph-db/barograph/cmd/barograph/cli"
 )
 
@@ -173,4 +179,127 @@ func TestCheckAlertmanager(t *testing.T) {
 	require.Equal(t, 1, code)
 	require.Contains(t, errOut, `typo.yml:5: unknown key "feishoo_configs"`)
 	require.Contains(t, out, "valid.yml: the configuration is valid, with 1 route, 1 receiver and 0 inhibition rules\nvalid.yml: warning: templates: no file matches")
+}
+
+func TestCheckConfigWithoutFile(t *testing.T) {
+	code, _, errOut := do("check", "config", "/does/not/exist")
+	require.Equal(t, 1, code)
+	require.Equal(t, "/does/not/exist: no such file or directory\n", errOut)
+}
+
+func TestCheckConfig(t *testing.T) {
+	dir := t.TempDir()
+	write := func(name, text string) string {
+		path := filepath.Join(dir, name)
+		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
+		return path
+	}
+	good := write("good.yml", "scrape_configs: [{job_name: a}]\nremote_read: [{url: 'http://localhost/'}]\n")
+	bad := write("bad.yml", "global:\n  one: 1\nbarograph:\n  two: 2\n")
+
+	code, out, errOut := do("check", "config", good)
+	require.Equal(t, 0, code, errOut)
+	require.Equal(t, good+": the configuration is valid\n"+good+": note: remote_read is accepted, but has no effect in this version\n", out)
+
+	code, _, errOut = do("check", "config", good, bad, filepath.Join(dir, "none.yml"))
+	require.Equal(t, 1, code)
+	require.Contains(t, errOut, bad+`:2: unknown key "one" in global`+"\n"+bad+`:4: unknown key "two" in barograph`+"\n")
+	require.Contains(t, errOut, "none.yml: ")
+}
+
+func TestCheckRules(t *testing.T) {
+	code, out, errOut := do("check", "rules", "testdata/rules/site.rules.yml", "testdata/rules/clash.rules.yml")
+	require.Equal(t, 0, code, errOut)
+	require.Equal(t, "testdata/rules/site.rules.yml: 5 rules found\n"+
+		"testdata/rules/clash.rules.yml: 2 rules found\n"+
+		"testdata/rules/clash.rules.yml: warning: there is more than one rule twice{}\n", out)
+	code, out, errOut = do("check", "rules", "testdata/rules/broken.rules.yml", "testdata/rules/none.yml")
+	require.Equal(t, 1, code)
+	require.Empty(t, out)
+	require.Contains(t, errOut, `testdata/rules/broken.rules.yml:5:15: group "broken", rule 1, "x": could not parse expression: `)
+	require.Contains(t, errOut, "testdata/rules/none.yml: open testdata/rules/none.yml: no such file or directory\n")
+	for f, good := range map[string]bool{"site": true, "clash": true, "broken": false} {
+		content, said := promtool(t, "check", "rules", "testdata/rules/"+f+".rules.yml")
+		require.Equal(t, good, content, said)
+	}
+}
+
+func filesWithPitfalls(t *testing.T) {
+	t.Helper()
+	folder(t, map[string]string{
+		"prometheus.yml": "rule_files: [a.rules]",
+		"a.rules": `groups: [{name: g, rules: [{alert: Server, expr: prometheus_ready == 0}, {alert: Slow, expr: 'took_bucket{le="1"}'},
+  {alert: Typo, expr: upp or up or ALERTS}]}]`,
+		"board.json": "\ufeff" + `{"panels": [{"title": "Took", "targets": [{"expr": "took_bucket{le=\"1\",job=\"$job\"}"}, {"expr": "upp"}]}]}`,
+	})
+}
+
+func TestCheckWarnsOfPitfalls(t *testing.T) {
+	filesWithPitfalls(t)
+	for _, args := range [][]string{{"check", "rules", "a.rules"}, {"check", "config", "prometheus.yml"}} {
+		code, out, errs := do(args...)
+		require.Zero(t, code, errs)
+		require.Contains(t, out, "a.rules: warning: rule Server: prometheus_ready is a metric of Prometheus itself")
+		require.Contains(t, out, `a.rules: warning: rule Slow: le="1" does not match`)
+		require.NotContains(t, out, "Typo")
+	}
+	code, out, errs := do("check", "dashboards", "a.rules", "missing.json", "board.json")
+	require.Equal(t, 1, code)
+	require.Contains(t, errs, "a.rules: not a dashboard")
+	require.Contains(t, errs, "missing.json")
+	require.Contains(t, out, `board.json: warning: panel "Took": le="1" does not match`)
+}
+
+func TestCheckAsksANode(t *testing.T) {
+	filesWithPitfalls(t)
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		data := `[]`
+		if r.URL.Path == "/api/v1/status/empty" {
+			data = `{"selectors": [{"text": "There is no such metric."}]}`
+		} else if selector := r.FormValue("match[]"); selector == "up" || selector == "prometheus_ready" {
+			data = `[{"__name__": "` + selector + `"}]`
+		}
+		_, _ = io.WriteString(w, `{"status": "success", "data": `+data+`}`)
+	}))
+	defer s.Close()
+	code, out, errs := do("check", "rules", "--url="+s.URL, "a.rules")
+	require.Zero(t, code, errs)
+	require.Contains(t, out, "rule Typo: upp matches no series. There is no such metric.")
+	require.Contains(t, out, `rule Slow: le="1" does not match`)
+	require.Equal(t, 2, strings.Count(out, "warning"), out)
+	_, out, _ = do("check", "dashboards", "--url="+s.URL, "board.json")
+	require.Contains(t, out, `panel "Took": upp matches no series.`)
+
+	unreachable := "http://" + loopback.Address()
+	code, _, errs = do("check", "rules", "--url="+unreachable, "a.rules")
+	require.Equal(t, 1, code)
+	require.Contains(t, errs, unreachable)
+}
+
+func TestPreviewCountsMatchedSeries(t *testing.T) {
+	p := servingWithoutOwnMetrics(t, "")
+	dir := t.TempDir()
+	samples, config := filepath.Join(dir, "samples.prom"), filepath.Join(dir, "next.yml")
+	old := time.Now().AddDate(0, 0, -20).UnixMilli()
+	require.NoError(t, os.WriteFile(samples, fmt.Appendf(nil, "revenue{app=\"prod\"} 1 %[1]d\nold 1 %[1]d\nrecent 1\n", old), 0o600))
+	p.mustImport(samples)
+
+	require.NoError(t, os.WriteFile(config, []byte(`barograph: {retention: {rules: [
+  {match: '{app="prod"}', keep: 30d}, {match: '{env="prod"}', keep: 30d}, {match: '{__name__=~".+"}', keep: 7d}]}}`), 0o600))
+	code, out, errOut := do("check", "config", "--url="+p.url, config)
+	require.Zero(t, code, errOut)
+	require.Regexp(t, `1\. {app="prod"} keeps 30d: it has no series with samples before [-\d]+; it matches 1 series\n`, out)
+	require.Contains(t, out, `2. {env="prod"} keeps 30d: it matches no series`+"\n")
+	require.Regexp(t, `3\. .* keeps 1w: 1 series loses its samples before [-\d]+, for example of "old"; it matches 2 series\n`, out)
+	require.Contains(t, out, "warning: retention rule 2 matches no series")
+	require.Equal(t, 1, strings.Count(out, "warning: retention rule"))
+}
+
+func TestPreviewShowsTheRetentionOfTheFile(t *testing.T) {
+	p := servingWithoutOwnMetrics(t, "", "--storage.retention=60d")
+	for setting, want := range map[string]string{"time: 2y, ": "2y", "": "60d"} {
+		code, out, errOut := do("check", "config", "--url="+p.url, fileWith(t, "barograph: {retention: {"+setting+"rules: [{match: up, keep: 7d}]}}"))
+		require.Zero(t, code, errOut)
+		require.Contains(t, out, "Series that match no rule are kept for "+want+".")
+	}
 }

@@ -46,23 +46,17 @@ func newApp(s cli.Streams, prometheus promflags.Translation) (*kingpin.Applicati
 	app.HelpFlag.Short('h')
 	groupHelp(app)
 	app.UsageWriter(cli.Unescaped(s.Out)).ErrorWriter(s.Err) // kingpin needs the file to find the width of the terminal.
-	return app, slices.Concat([]command{
-		serveCommand(app, prometheus),
-		checkConfigCommand(app),
-		checkAlertmanagerCommand(app),
-		checkRulesCommand(app),
-		checkDashboardsCommand(app),
-		importCommand(app),
-		exportCommand(app),
-		restoreCommand(app),
-		compareCommand(app),
-		queryInstantCommand(app),
-		queryRangeCommand(app),
-		tokenCommand(app),
-		keyCommand(app),
-		usageCommand(app),
-		versionCommand(app),
-	}, backupCommands(app), clusterCommands(app), retentionCommands(app), rulesCommands(app))
+	return app, slices.Concat(
+		[]command{serveCommand(app, prometheus)},
+		checkCommands(app),
+		[]command{importCommand(app), exportCommand(app), restoreCommand(app), compareCommand(app)},
+		queryCommands(app),
+		[]command{tokenCommand(app), keyCommand(app), usageCommand(app), versionCommand(app)},
+		backupCommands(app),
+		clusterCommands(app),
+		retentionCommands(app),
+		rulesCommands(app),
+	)
 }
 
 // run parses the command line, runs its command and returns the exit code: 1 if the command fails, 2 if the command

@@ -3,6 +3,9 @@ package main
 import (
 	"bytes"
 	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -121,28 +124,19 @@ func TestErrorOfClientsFileNamesTheCause(t *testing.T) {
 	require.Contains(t, errOut, "indented by a tab")
 }
 
-func TestCheckConfigWithoutFile(t *testing.T) {
-	code, _, errOut := do("check", "config", "/does/not/exist")
-	require.Equal(t, 1, code)
-	require.Equal(t, "/does/not/exist: no such file or directory\n", errOut)
-}
-
-func TestCheckConfig(t *testing.T) {
-	dir := t.TempDir()
-	write := func(name, text string) string {
-		path := filepath.Join(dir, name)
-		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
-		return path
-	}
-	good := write("good.yml", "scrape_configs: [{job_name: a}]\nremote_read: [{url: 'http://localhost/'}]\n")
-	bad := write("bad.yml", "global:\n  one: 1\nbarograph:\n  two: 2\n")
-
-	code, out, errOut := do("check", "config", good)
-	require.Equal(t, 0, code, errOut)
-	require.Equal(t, good+": the configuration is valid\n"+good+": note: remote_read is accepted, but has no effect in this version\n", out)
-
-	code, _, errOut = do("check", "config", good, bad, filepath.Join(dir, "none.yml"))
-	require.Equal(t, 1, code)
-	require.Contains(t, errOut, bad+`:2: unknown key "one" in global`+"\n"+bad+`:4: unknown key "two" in barograph`+"\n")
-	require.Contains(t, errOut, "none.yml: ")
+// answering starts a server that answers each request with text, and passes the request to look. It returns the URL.
+func answering(t *testing.T, status int, text string, look func(*http.Request)) string {
+	t.Helper()
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		look(r)
+		w.Header().Set("Content-Type", "application/json")
+		w.WriteHeader(status)
+		_, _ = io.WriteString(w, text)
+	}))
+	t.Cleanup(func() {
+		http.DefaultTransport.(*http.Transport).CloseIdleConnections()
+		s.CloseClientConnections()
+		s.Close()
+	})
+	return s.URL
 }

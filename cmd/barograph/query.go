@@ -46,8 +46,13 @@ func (q *queryParams) register(clause *kingpin.CmdClause) {
 	clause.Arg("expr", "PromQL expression.").Required().StringVar(&q.expr)
 }
 
-func queryInstantCommand(app *kingpin.Application) command {
-	clause := queryCommand(app).Command("instant", "Run an instant query.")
+func queryCommands(app *kingpin.Application) []command {
+	group := app.Command("query", "Run PromQL queries against a node.")
+	return []command{queryInstantCommand(group), queryRangeCommand(group)}
+}
+
+func queryInstantCommand(group *kingpin.CmdClause) command {
+	clause := group.Command("instant", "Run an instant query.")
 	q, at := &queryParams{}, ""
 	clause.Flag("time", "Evaluation time, in RFC 3339, as a Unix timestamp, or like -1h. Default: now.").PlaceHolder("TIME").StringVar(&at)
 	q.register(clause)
@@ -62,8 +67,8 @@ func queryInstantCommand(app *kingpin.Application) command {
 	}}
 }
 
-func queryRangeCommand(app *kingpin.Application) command {
-	clause := queryCommand(app).Command("range", "Run a range query.")
+func queryRangeCommand(group *kingpin.CmdClause) command {
+	clause := group.Command("range", "Run a range query.")
 	q := &queryParams{}
 	var start, end, step string
 	clause.Flag("start", "Start time, in RFC 3339, as a Unix timestamp, or like -1h. Default: one hour before the end.").PlaceHolder("TIME").StringVar(&start)
@@ -79,14 +84,6 @@ func queryRangeCommand(app *kingpin.Application) command {
 			return c.QueryRange(ctx, q.expr, r, v1.WithTimeout(q.timeout))
 		})
 	}}
-}
-
-// queryCommand returns the parent of the query commands, and defines it at the first call.
-func queryCommand(app *kingpin.Application) *kingpin.CmdClause {
-	if c := app.GetCommand("query"); c != nil {
-		return c
-	}
-	return app.Command("query", "Run PromQL queries against a node.")
 }
 
 // ask sends the query and prints the result. Warnings, infos and the reasons for an empty result are written to the
@@ -218,4 +215,83 @@ func printValue(w io.Writer, v model.Value, format string) error {
 		return cli.PrintJSON(w, queryResponse{ResultType: v.Type().String(), Result: v})
 	}
 	return cli.PrintResult(w, v, format)
+}
+
+func isEmpty(v model.Value) bool {
+	switch v := v.(type) {
+	case model.Vector:
+		return len(v) == 0
+	case model.Matrix:
+		return len(v) == 0
+	}
+	return false
+}
+
+// explainEmpty prints why the result is empty. It prints nothing for other servers than Barograph, which can't tell.
+func (q *queryParams) explainEmpty(ctx context.Context, s cli.Streams, client *apiclient.Client, when v1.Range) {
+	for _, text := range cli.EmptyReasons(ctx, client, q.expr, when) {
+		fmt.Fprintf(s.Err, "barograph: note: %s\n", cli.Escape(text))
+	}
+}
+
+// explainedClient requests explanations or plans, which the client of Prometheus' API does not support, and keeps the
+// last one.
+type explainedClient struct {
+	api.Client
+	ask         string // the parameter explain
+	explanation *explain.Explanation
+	plan        *explain.Plan
+}
+
+// Do sends a request.
+func (c *explainedClient) Do(ctx context.Context, req *http.Request) (*http.Response, []byte, error) {
+	params := req.URL.Query()
+	params.Set("explain", c.ask)
+	req.URL.RawQuery = params.Encode()
+	resp, body, err := c.Client.Do(ctx, req)
+	if err != nil {
+		return resp, body, err
+	}
+	var answer struct {
+		Data struct {
+			Explain *explain.Explanation
+			Plan    *explain.Plan
+		}
+	}
+	if err := json.Unmarshal(body, &answer); err == nil { // The caller reports errors in the rest of the answer.
+		c.explanation, c.plan = answer.Data.Explain, answer.Data.Plan
+	}
+	return resp, body, nil
+}
+
+// printPlan prints how the query would run.
+func (c *explainedClient) printPlan(s cli.Streams, format string) error {
+	if c.plan == nil {
+		return errors.New("query: the server does not plan queries without running them")
+	}
+	if format == "json" {
+		return cli.PrintJSON(s.Out, c.plan)
+	}
+	_, err := fmt.Fprint(s.Out, c.plan)
+	return err
+}
+
+// print prints an answer with its explanation. In JSON they are one document. Otherwise they are separate, so that the
+// table or the CSV stays valid.
+func (c *explainedClient) print(s cli.Streams, v model.Value, format string) error {
+	if c.explanation == nil {
+		return errors.New("query: the server does not explain its answers")
+	}
+	if format == "json" {
+		return cli.PrintJSON(s.Out, queryResponse{ResultType: v.Type().String(), Result: v, Explain: c.explanation})
+	}
+	if err := printValue(s.Out, v, format); err != nil {
+		return err
+	}
+	to := s.Out
+	if format == cli.CSVFormat || format == cli.RawCSVFormat {
+		to = s.Err
+	}
+	_, err := fmt.Fprintf(to, "\n%s", c.explanation)
+	return err
 }

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -13,6 +14,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
+
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // ruleAPI is a server that stores groups like the rule API: by namespace, then by name.
@@ -171,4 +174,97 @@ func TestRulesListWithAWrongPath(t *testing.T) {
 	require.Equal(t, 1, code)
 	require.Empty(t, out)
 	require.Contains(t, errOut, "404")
+}
+
+// promtool runs Debian's promtool, and returns whether it succeeded, and its output.
+func promtool(t *testing.T, args ...string) (content bool, said string) {
+	t.Helper()
+	path := testenv.Program(t, "promtool")
+	out, err := exec.Command(path, args...).CombinedOutput()
+	return err == nil, string(out)
+}
+
+// Each test file has the result that its name says, with our command and with promtool.
+func TestRulesTestVerdicts(t *testing.T) {
+	testenv.NoRace(t)
+	files, err := filepath.Glob("testdata/rules/*_test.yml")
+	require.NoError(t, err)
+	newer, err := filepath.Glob("testdata/rules/newer/*_test.yml") // Debian's promtool is too old for these.
+	require.NoError(t, err)
+	require.NotEmpty(t, files)
+	require.NotEmpty(t, newer)
+	for _, f := range append(files, newer...) {
+		t.Run(filepath.Base(f), func(t *testing.T) {
+			t.Parallel()
+			good := strings.HasPrefix(filepath.Base(f), "good_")
+			code, out, errOut := do("rules", "test", f)
+			require.Equal(t, good, code == 0, "%s%s", out, errOut)
+			require.Equal(t, good, !strings.Contains(errOut, "FAILED"))
+			require.Equal(t, good, strings.Contains(out, "SUCCESS"))
+			if filepath.Base(filepath.Dir(f)) == "newer" {
+				return
+			}
+			content, said := promtool(t, "test", "rules", f)
+			require.Equal(t, good, content, said)
+		})
+	}
+}
+
+func TestRulesTestOutput(t *testing.T) {
+	code, _, errOut := do("rules", "test", "testdata/rules/bad_alerts_test.yml", "testdata/rules/bad_value_test.yml")
+	require.Equal(t, 1, code)
+	require.Equal(t, `  FAILED:
+    name: wrong,
+    alertname: InstanceDown, time: 5m, 
+        exp:[
+            0:
+              Labels:{alertname="InstanceDown", instance="a", job="web", severity="page"}
+              Annotations:{summary="b of web is down", value="0"}
+            ], 
+        got:[
+            0:
+              Labels:{alertname="InstanceDown", instance="a", job="web", severity="page"}
+              Annotations:{summary="a of web is down", value="0"}
+            ]
+
+  FAILED:
+    expr: "x", time: 2m,
+        exp: {__name__="x"} 2E+00
+        got: {__name__="x"} 3E+00
+
+`, errOut)
+	_, said := promtool(t, "test", "rules", "testdata/rules/bad_alerts_test.yml", "testdata/rules/bad_value_test.yml")
+	for line := range strings.Lines(errOut) {
+		require.Contains(t, said, strings.TrimSpace(line))
+	}
+}
+
+func TestRulesTestRun(t *testing.T) {
+	code, out, errOut := do("rules", "test", "--run=^other$", "--run=none", "testdata/rules/bad_alerts_test.yml")
+	require.Equal(t, 0, code, errOut)
+	require.Contains(t, out, "SUCCESS")
+	code, _, _ = do("rules", "test", "--run=^wrong$", "testdata/rules/bad_alerts_test.yml")
+	require.Equal(t, 1, code)
+	code, _, errOut = do("rules", "test", "--run=(", "testdata/rules/bad_alerts_test.yml")
+	require.Equal(t, 1, code)
+	require.Contains(t, errOut, "--run: ")
+}
+
+// Rules that need a feature are valid if it is enabled, as for promtool.
+func TestRulesWithFeatures(t *testing.T) {
+	config := filepath.Join(t.TempDir(), "barograph.yml")
+	rules, err := filepath.Abs("testdata/rules/features.rules.yml")
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(config, []byte("rule_files: ["+rules+"]\n"), 0o600))
+	for _, args := range [][]string{
+		{"check", "rules", "testdata/rules/features.rules.yml"},
+		{"check", "config", config},
+		{"rules", "test", "testdata/rules/bad_features_test.yml"},
+	} {
+		code, _, errOut := do(args...)
+		require.Equal(t, 1, code, args)
+		require.Contains(t, errOut, "mad_over_time", args)
+		code, _, errOut = do(append(args, "--enable-feature=promql-experimental-functions")...)
+		require.Equal(t, 0, code, "%v: %s", args, errOut)
+	}
 }

@@ -1,7 +1,7 @@
 import { options } from 'preact'
 
 // Control characters, line separators and invisible formatting characters. White space is harmless in a browser, and some scripts and
-// emoji need joiners and the formatting characters above U+FFFF. The command line has the same rule in escape.go.
+// emoji need joiners and the formatting characters above U+FFFF. The command line has the same rule in storage/base/printable.
 const unsafe = /(?![\t\n\r\u200c\u200d\u{10000}-\u{10ffff}])[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu
 
 /** escape replaces characters that reorder text or are invisible with the escape sequences of PromQL strings, such as \u202e. */
