@@ -234,7 +234,8 @@ func PrintRegroupPlan(w io.Writer, plan *cluster.RegroupPlan) error {
 	for _, n := range plan.Nodes {
 		free := "-"
 		if n.Disk != nil {
-			if free = size(n.Disk.Free); n.Disk.Free < n.Bytes {
+			free = size(n.Disk.Free)
+			if n.Disk.Free < n.Bytes {
 				free += " (not enough)"
 			}
 		}

@@ -118,7 +118,8 @@ func (r *Store) Close() {
 	}
 }
 
-// Write implements Options.Write. It returns when queries find the series. It fails if the server has dropped or rejected a sample that has not expired.
+// Write implements Options.Write. It returns when queries find the series. It fails if the server has dropped or rejected a sample
+// that has not expired.
 func (r *Store) Write(ctx context.Context, all []prompb.TimeSeries) (expired bool, _ error) {
 	if !r.onlyChunks {
 		return false, r.writeSamples(ctx, all)

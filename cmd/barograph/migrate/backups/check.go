@@ -36,9 +36,11 @@ func Check(ctx context.Context, s cli.Streams, opts CheckOptions) error {
 	defer cli.LimitMemory(cli.MemoryLimit)()
 	clusters, failed := eachBranch(s.Err, clusters)
 	for _, cluster := range clusters {
-		if err := checkCluster(ctx, s, cluster, asOf, opts.All); ctx.Err() != nil {
+		err := checkCluster(ctx, s, cluster, asOf, opts.All)
+		if ctx.Err() != nil {
 			return err
-		} else if err != nil {
+		}
+		if err != nil {
 			failed = cli.ErrSilent
 			fmt.Fprintf(s.Err, "barograph: %s: %s\n", clusterText(cluster), cli.Escape(err.Error()))
 		}
