@@ -155,10 +155,10 @@ func BenchmarkPushRequest(b *testing.B) {
 	}))
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(b, err)
-	limits := server.Limits{MaxConnections: together, IdleTimeout: time.Minute, HeaderTimeout: time.Minute, DrainTimeout: time.Minute}
+	web := server.Limits{MaxConnections: together, IdleTimeout: time.Minute, HeaderTimeout: time.Minute, DrainTimeout: time.Minute}
 	metrics := server.NewMetrics(nil)
 	s := server.New([]net.Listener{l}, newMux([]route{{"PUT /metrics/{group...}", take}}),
-		server.Options{Limits: limits, Heads: server.NewHeadBudget(config.Memory(0).RequestBytes(), metrics), Metrics: metrics, Logger: slog.New(slog.DiscardHandler)})
+		server.Options{Limits: web, Heads: server.NewHeadBudget(config.Memory(0).RequestBytes(), metrics), Metrics: metrics, Logger: slog.New(slog.DiscardHandler)})
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
