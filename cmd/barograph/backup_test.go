@@ -8,10 +8,10 @@ import (
 	"math"
 	"net/http"
 	"net/http/httptest"
-	"net/url"
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/stretchr/testify/require"
@@ -20,8 +20,11 @@ import (
 	"github.com/barograph-db/barograph/cluster/backup/bucket"
 	"github.com/barograph-db/barograph/cluster/catalog"
 	"github.com/barograph-db/barograph/cluster/feed"
+	"github.com/barograph-db/barograph/cmd/barograph/cli"
+	"github.com/barograph-db/barograph/cmd/barograph/migrate/backups"
 	"github.com/barograph-db/barograph/storage/bundle"
 	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -102,7 +105,7 @@ func TestBackupList(t *testing.T) {
 	b.putIncomplete(t, b.newest.Time)
 	code, out, errOut := do("backup", "list", "--from="+dir)
 	require.Zero(t, code, errOut)
-	size := size10(b.objects[0].Size + b.objects[1].Size)
+	size := cli.SizeText(b.objects[0].Size + b.objects[1].Size)
 	require.Equal(t, `The cluster prod\x1b[2J (ab12) has 3 backups since 2026-01-02T12:00:00.000Z.
 
 TIME                      STATE       OLDEST SAMPLE         NEWEST SAMPLE         SAMPLES  SIZE
@@ -115,7 +118,7 @@ Deletions:
     To undo it, restore with --as-of=2026-01-02T12:00:00.000Z --match='{__name__="deleted"}'
 `, out)
 
-	for range maxListed {
+	for range backups.MaxListed {
 		b.putIncomplete(t, 0)
 	}
 	_, out, _ = do("backup", "list", "--from=file://"+dir)
@@ -131,7 +134,7 @@ Deletions:
 		Clusters []struct{ Backups, Deletions []json.RawMessage }
 	}
 	require.NoError(t, json.Unmarshal([]byte(out), &listed))
-	require.Len(t, listed.Clusters[0].Backups, 3+maxListed)
+	require.Len(t, listed.Clusters[0].Backups, 3+backups.MaxListed)
 	require.JSONEq(t, fmt.Sprintf(`{"time": "2026-01-02T12:02:00.000Z", "manifest": %q, "complete": false, "completeAt": "2026-01-02T12:01:00.000Z",
 		"start": "2026-01-01T00:00:00.000Z", "end": "2026-01-02T00:01:00.000Z", "samples": 8, "bytes": %d,
 		"missing": [{"start": "2026-01-01T00:00:00.000Z", "end": "2026-01-01T00:01:00.000Z"}]}`, "ab12/"+b.manifests[2].Key, b.objects[0].Size+b.objects[1].Size),
@@ -183,8 +186,7 @@ func TestBackupNow(t *testing.T) {
 		responses <- text
 	}
 	var out, errs bytes.Buffer
-	c := &clusterClient{url: server.URL}
-	require.NoError(t, c.backUp(t.Context(), streams{out: &out, err: &errs}, url.Values{"start_over": {"true"}}))
+	require.NoError(t, backups.Now(t.Context(), cli.Streams{Out: &out, Err: &errs}, &cli.Target{URL: server.URL}, backups.NowOptions{StartOver: true}))
 	require.Equal(t, "Uploaded 1.0 kB so far; 3 days of samples are left.\nwarning: look\n", errs.String())
 	require.Equal(t, "The backup of cluster ab12 from 2026-01-02T12:01:00.500Z is complete. It uploaded 1.5 kB.\n", out.String())
 
@@ -192,4 +194,40 @@ func TestBackupNow(t *testing.T) {
 	require.Equal(t, 1, code)
 	require.Equal(t, "barograph: the bucket is gone\n", errOut)
 	require.Equal(t, []string{"start_over=true", "", "resolve_fork=true&start_over=true"}, []string{<-forms, <-forms, <-forms})
+}
+
+func TestCommandsReportRecordedLosses(t *testing.T) {
+	const lostTime = "samples until 2026-01-01T00:00:00Z"
+	for cause, checkCode := range map[coverage.Cause]int{coverage.Lost: 1, coverage.Copying: 1, coverage.Dropped: 0} {
+		t.Run(string(cause), func(t *testing.T) {
+			dir := t.TempDir()
+			b := writeBackups(t, dir, "ab12", "prod")
+			m := b.newest
+			m.Time += 60_000
+			m.Coverage = coverage.Lacking(coverage.Missing{Cause: cause, Mint: math.MinInt64, Maxt: january1})
+			b.put(t, m)
+
+			target := newRestoreTarget(t)
+			require.Contains(t, target.restore(1, dir, "--dry-run"), lostTime)
+			require.Contains(t, target.restore(1, dir), lostTime)
+			require.NotEmpty(t, target.samples, "the rest is restored")
+			require.NotContains(t, target.restore(0, dir, "--start=2026-01-02T00:00:00Z"), lostTime)
+
+			_, out, _ := do("backup", "list", "--from="+dir)
+			require.Contains(t, out, time.UnixMilli(m.Time).UTC().Format("2006-01-02T15:04:05.000Z")+"  partial")
+			_, out, _ = do("backup", "list", "--from="+dir, "--format=json")
+			require.Contains(t, out, `"`+string(cause)+`"`)
+
+			node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+				fmt.Fprintf(w, `{"status":"success","data":{"complete":true,"coverage":%s}}`, m.Coverage.JSON())
+			}))
+			defer node.Close()
+			for _, args := range [][]string{{"backup", "check", "--from=" + dir}, {"backup", "now", "--url=" + node.URL}} {
+				code, out, errOut := do(args...)
+				require.Equal(t, checkCode, code, errOut)
+				require.Contains(t, errOut, lostTime)
+				require.NotRegexp(t, "complete|No problems", out)
+			}
+		})
+	}
 }
