@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/cespare/xxhash/v2"
+
+	"github.com/barograph-db/barograph/querier/internal/scheduler"
 )
 
 // If a query crashes the node, clients often send it again as soon as the node is back. So the running queries are
@@ -30,7 +32,7 @@ import (
 //	         | hash u64 | text | zeros to slotSize
 //	state    0 empty, 1 running, 2 suspect
 //
-// All numbers are little endian. A slot with a wrong checksum counts as empty. The first slots are those of the gates,
+// All numbers are little endian. A slot with a wrong checksum counts as empty. The first slots are those of the queues,
 // and the others have suspects of earlier crashes.
 type activeFile struct {
 	mu struct {
@@ -48,7 +50,7 @@ const (
 	slotHeader    = 24
 	maxSlots      = 4096
 	maxSuspects   = 256
-	maxActiveFile = (1 + maxSlots + 2*maxRuleSlots + maxSuspects) * slotSize
+	maxActiveFile = (1 + maxSlots + 2*scheduler.MaxRuleSlots + maxSuspects) * slotSize
 
 	stateRunning = 1
 	stateSuspect = 2

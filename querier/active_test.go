@@ -8,7 +8,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/prometheus/model/labels"
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/scope"
 )
 
 func TestSuspects(t *testing.T) {
@@ -113,4 +116,26 @@ func FuzzDecodeActive(f *testing.F) {
 			require.Equal(t, r, again)
 		}
 	})
+}
+
+// A query that has crashed the node for one user is not rejected for those with other series.
+func TestSuspectsOfScopedUsers(t *testing.T) {
+	team := func(name string) *scope.User {
+		return &scope.User{Name: name, Scope: scope.New(labels.FromStrings("team", name), nil)}
+	}
+	path := filepath.Join(t.TempDir(), "active")
+	for range crashesBad {
+		a, err := openActiveFile(path, 1, time.Now())
+		require.NoError(t, err)
+		a.begin(0, (&query{text: "up", user: team("a")}).recorded(), time.Now())
+		require.NoError(t, a.close())
+	}
+	e := newTestEngine(t, &fakeStore{}, Options{ActiveQueries: path})
+	for _, u := range []*scope.User{nil, team("b")} {
+		r, err := e.Instant(scope.WithUser(t.Context(), u), "up", unix(1), QueryOptions{})
+		require.NoError(t, err)
+		r.Close()
+	}
+	_, err := e.Instant(scope.WithUser(t.Context(), team("a")), "up", unix(1), QueryOptions{})
+	require.ErrorContains(t, err, "err-barograph-query-suspect")
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/querier/fanout"
+	"github.com/barograph-db/barograph/querier/internal/scheduler"
 	"github.com/barograph-db/barograph/querier/leaf"
 	"github.com/barograph-db/barograph/querier/leaf/wire"
 )
@@ -12,9 +13,9 @@ import (
 // waiting. They share memory, metrics and the list of running queries. It has no cache, and must not be closed.
 func (e *Engine) Apart() *Engine {
 	a := e.share()
-	a.gate = newGates(&e.opts, e.metrics, e.opts.MaxQueued)
-	a.lookups = newGates(&e.opts, e.metrics, e.opts.MaxQueued)
-	a.served = newGates(&e.opts, e.metrics, e.opts.shortQueue)
+	a.queries = e.scheduler.NewQueueSet(scheduler.QueueSetOptions{MaxQueued: e.opts.MaxQueued})
+	a.lookups = e.scheduler.NewQueueSet(scheduler.QueueSetOptions{MaxQueued: e.opts.MaxQueued})
+	a.peerReads = e.scheduler.NewQueueSet(scheduler.QueueSetOptions{MaxQueued: e.opts.shortQueue})
 	return a
 }
 
@@ -40,8 +41,9 @@ func (e *Engine) Timeout() time.Duration { return e.opts.Timeout }
 
 func (e *Engine) share() *Engine {
 	return &Engine{
-		opts: e.opts, promql: e.promql, parser: e.parser, view: e.view, fanout: e.fanout, local: e.local, memory: e.memory, helpers: e.helpers,
-		gate: e.gate, lookups: e.lookups, served: e.served, merges: e.merges, watch: e.watch, running: e.running, metrics: e.metrics,
+		opts: e.opts, promql: e.promql, parser: e.parser, view: e.view, fanout: e.fanout, local: e.local, helpers: e.helpers,
+		scheduler: e.scheduler, memory: e.memory, queries: e.queries, lookups: e.lookups, peerReads: e.peerReads, peerMerges: e.peerMerges,
+		watch: e.watch, running: e.running, metrics: e.metrics,
 		forks: e.forks, own: e.own, pager: e.pager, sliceSizes: e.sliceSizes, expensive: e.expensive, blocks: e.blocks,
 		narrowsJoins: e.narrowsJoins,
 		active:       &activeFile{suspects: e.active.suspects}, // The slots of the file are for the queue of the first engine.
@@ -50,5 +52,5 @@ func (e *Engine) share() *Engine {
 
 // Serve returns a server that answers from a node within the limits of this engine.
 func (e *Engine) Serve(n leaf.Node) *wire.Server {
-	return wire.NewServer(wire.ServerOptions{Node: n, Limits: serving{e, e.served}})
+	return wire.NewServer(wire.ServerOptions{Node: n, Limits: serving{e, e.peerReads}})
 }

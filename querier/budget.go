@@ -2,60 +2,25 @@ package querier
 
 import (
 	"context"
+	"errors"
 	"sync/atomic"
-	"time"
 
+	"github.com/barograph-db/barograph/querier/internal/scheduler"
 	"github.com/barograph-db/barograph/storage/chunk"
 )
 
-// pool has the bytes that all requests of the node hold together, and their limit.
-type pool struct {
-	max     int64
-	reserve int64 // the part of max that only cheap rule groups may take
-	metrics *metrics
-	used    atomic.Int64
-	// released is the sum of all bytes that were given back.
-	released atomic.Int64
-	waitlist *waitlist
-	// shortage is recorded whenever a request lacks memory, or goes on waiting for it.
-	shortage lastEvent
-}
-
-// reserveOf returns pool.reserve: a sixteenth of the memory, as far as that leaves room for a user's largest query.
-func reserveOf(o *Options) int64 {
-	if o.RuleConcurrency == 0 {
-		return 0
-	}
-	spare := o.MaxBytes - o.MaxQueryBytes
-	return min(o.MaxBytes/16, max(0, max(0, spare)-o.MaxQueryBytes/shareRatio-1))
-}
-
-// limitFor returns how full the requests of a consumer, which may be nil, can make the pool.
-func (p *pool) limitFor(c *consumer) int64 {
-	if c.isCheap() {
-		return p.max
-	}
-	return p.max - p.reserve
-}
-
-// countRejection counts a request that has failed for lack of shared memory.
-func (p *pool) countRejection(c *consumer) {
-	p.metrics.limits.WithLabelValues(string(limitBytes)).Inc()
-	p.metrics.countRejection(c)
-}
-
 // UsedBytes returns the sum of all memory that requests have used and released, including rules and requests of other nodes.
-func (e *Engine) UsedBytes() int64 { return e.memory.released.Load() }
+func (e *Engine) UsedBytes() int64 { return e.memory.Released() }
 
 // MaxBytes returns how much memory all requests may hold at once.
-func (e *Engine) MaxBytes() int64 { return e.memory.max }
+func (e *Engine) MaxBytes() int64 { return e.opts.MaxBytes }
 
 // Account counts the bytes and series that one query, or another request, holds. Bytes are taken before they are
 // allocated, and all are released at the end. It is safe for concurrent use.
 type Account struct {
-	pool *pool
+	engine *Engine
 	// consumer is nil for clients without a user. It only changes while nothing is held.
-	consumer *consumer
+	consumer *scheduler.Consumer
 	// execution is nil unless the account belongs to a query that can start again.
 	execution *execution
 	// earlier holds the result of the earlier slices of the query, which counts towards max too. It may be nil.
@@ -77,7 +42,7 @@ type Account struct {
 
 // account opens the account of a request.
 func (e *Engine) account(ctx context.Context) *Account {
-	a := &Account{pool: e.memory, consumer: e.metrics.consumers.of(ctx), execution: e.executionOf(ctx), max: e.opts.MaxQueryBytes}
+	a := &Account{engine: e, consumer: e.scheduler.ConsumerOf(ctx), execution: e.executionOf(ctx), max: e.opts.MaxQueryBytes}
 	if a.execution != nil {
 		a.execution.addAccount(a)
 	}
@@ -95,34 +60,33 @@ func (a *Account) Take(n int64, what string) error {
 		return a.limited(limitQueryBytes, a.max, "the query exceeds its memory limit while reading %s", what)
 	}
 
-	p := a.pool
-	after := a.add(n)
-	limit := p.limitFor(a.consumer)
-	free := limit - after.node
-	inShare := withinShare(after.consumer, free)
-	if free >= 0 && inShare && (a.execution == nil || p.waitlist.allows(a.execution, after.query, free)) {
-		if a.execution != nil {
-			a.execution.job.meter.observeBytes(after.query)
-		}
+	queryBytes, err := a.engine.memory.Take(a.consumer, a.query(), n)
+	if err != nil {
+		a.used.Add(-n)
+		return a.shortage(err, queryBytes, what)
+	}
+	if a.execution != nil {
+		a.execution.job.meter.observeBytes(queryBytes)
+	}
+	return nil
+}
+
+// shortage returns the error for memory that the scheduler has refused. It is not counted yet if the query can wait.
+func (a *Account) shortage(reason error, need int64, what string) error {
+	err := limitError(TooMany, limitBytes, a.engine.opts.MaxBytes, "%v while reading %s", reason, what)
+	if a.execution != nil {
+		return &shortageError{err: err, need: need, quota: errors.Is(reason, scheduler.ErrUserShare)}
+	}
+	a.engine.countShortage(a.consumer)
+	return err
+}
+
+// query returns the scheduler's state of the account's execution, or nil if it has none.
+func (a *Account) query() *scheduler.Query {
+	if a.execution == nil {
 		return nil
 	}
-	a.used.Add(-n)
-	a.add(-n)
-	p.shortage.record()
-
-	// Rules without an owner have a share too, but it is no user's quota.
-	isUser := a.consumer != nil && a.consumer.user != ""
-	quota := isUser && (free >= 0 && !inShare || !a.consumer.fits(after.consumer, limit))
-	text := "all queries of this node together exceed their memory limit while reading %s"
-	if quota {
-		text = "the queries of this user together exceed its share of the node's memory limit while reading %s"
-	}
-	err := limitError(TooMany, limitBytes, p.max, text, what)
-	if a.execution != nil {
-		return &shortageError{err: err, need: after.query, quota: quota}
-	}
-	p.countRejection(a.consumer)
-	return err
+	return &a.execution.memory
 }
 
 // held returns the bytes of the account and of earlier slices. The account may be nil.
@@ -136,24 +100,9 @@ func (a *Account) held() int64 {
 // heldByQuery adds the other accounts of the query, such as those of concurrent slices.
 func (a *Account) heldByQuery() int64 {
 	if a.execution != nil {
-		return a.execution.held.Load()
+		return a.execution.memory.Held()
 	}
 	return a.held()
-}
-
-// totals has the bytes that an account's node, consumer and execution hold.
-type totals struct{ node, consumer, query int64 }
-
-// add changes the totals that the account counts towards, and returns them.
-func (a *Account) add(n int64) totals {
-	t := totals{node: a.pool.used.Add(n)}
-	if a.consumer != nil {
-		t.consumer = a.consumer.bytes.Add(n)
-	}
-	if a.execution != nil {
-		t.query = a.execution.held.Add(n)
-	}
-	return t
 }
 
 // limited returns the error for a limit of the account. It is counted once, however many goroutines run into it.
@@ -161,7 +110,7 @@ func (a *Account) limited(l limitName, value int64, format string, args ...any) 
 	if a.tentative && l == limitQueryBytes || a.exceeded.Swap(true) {
 		return limitError(Execution, l, value, format, args...)
 	}
-	return a.pool.metrics.limited(Execution, l, value, format, args...)
+	return a.engine.metrics.limited(Execution, l, value, format, args...)
 }
 
 // Give releases n of the bytes that were taken.
@@ -179,10 +128,7 @@ func (a *Account) give(bytes, series int64) {
 }
 
 // release returns bytes to the node.
-func (a *Account) release(bytes int64) {
-	a.add(-bytes)
-	a.pool.released.Add(bytes)
-}
+func (a *Account) release(bytes int64) { a.engine.memory.Release(a.consumer, a.query(), bytes) }
 
 // see counts the samples of a series that was read.
 func (a *Account) see(s chunk.Series) {
@@ -231,7 +177,7 @@ func (a *Account) Close() {
 }
 
 // MemoryIsShort reports whether any request of the node is waiting for memory, or has just been refused some.
-func (a *Account) MemoryIsShort() bool { return a.pool.shortage.within(time.Second) }
+func (a *Account) MemoryIsShort() bool { return a.engine.memory.IsShort() }
 
 // OnAbort sets the function with which Engine.End stops the response to a query of this request. It must not block, and must be
 // set before the first query.

@@ -127,15 +127,15 @@ func TestAccount(t *testing.T) {
 	ctx, account := e.Account(context.Background())
 	_, err := e.ParseSelector(ctx, `up{i=~"a.{200}"}`)
 	require.NoError(t, err)
-	held := e.memory.used.Load()
+	held := e.memory.Used()
 	require.Positive(t, held)
 	_, err = e.NewMatcher(ctx, labels.MatchRegexp, "i", "b.{200}")
 	require.NoError(t, err)
-	require.Greater(t, e.memory.used.Load(), held)
+	require.Greater(t, e.memory.Used(), held)
 	for err == nil {
 		_, err = e.ParseExpr(ctx, `up{i=~"c.{200}"}`)
 	}
 	requireLimit(t, err, Execution, limitQueryBytes)
 	account.Close()
-	require.Zero(t, e.memory.used.Load())
+	require.Zero(t, e.memory.Used())
 }

@@ -39,13 +39,13 @@ func (e *Engine) withCache(ctx context.Context, text string, w Window, opts Quer
 	a := &cachedRange{engine: e, text: text, opts: opts, execution: e.executionOf(ctx)}
 	bypassed := opts.NoCache || opts.NoPushDown || opts.Explain || opts.PerStepStats
 	if !bypassed && a.place(w, scope.Of(ctx)) {
-		if err := a.awaitEqual(ctx); err != nil {
+		if err := e.awaitEqual(ctx, a.execution, a.key, a.want); err != nil {
 			return nil, err
 		}
 		if a.open(ctx) {
 			return a.run(ctx)
 		}
-		e.endFlight(a.execution, false)
+		a.execution.endFlight(false)
 	}
 
 	a.count(cache.Uncacheable)
@@ -92,7 +92,7 @@ func (a *cachedRange) run(ctx context.Context) (*Result, error) {
 	now, changed, ok := e.moments(changes.ForMetrics(ctx, metricsOf(a.entry.Reads)), a.view, a.entry.Stamps)
 	if !ok {
 		a.count(cache.Unknown)
-		e.endFlight(a.execution, false)
+		a.execution.endFlight(false)
 		return a.compute(ctx, a.want)
 	}
 	if a.entry.Stamps.View != now.View {

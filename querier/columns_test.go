@@ -98,6 +98,6 @@ func TestNothingHeldAfterExec(t *testing.T) {
 	res := q.Exec(context.Background())
 	require.NoError(t, res.Err)
 	require.Len(t, res.Value, 1)
-	require.Zero(t, e.memory.used.Load())
+	require.Zero(t, e.memory.Used())
 	require.EqualValues(t, 1, testutil.ToFloat64(e.metrics.columnar.WithLabelValues("computed")))
 }

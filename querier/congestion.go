@@ -1,27 +1,14 @@
 package querier
 
 import (
-	"sync/atomic"
 	"time"
+
+	"github.com/barograph-db/barograph/querier/internal/scheduler"
 )
 
-const (
-	// longWait is the time without a slot from which a query counts as held up.
-	longWait = 5 * time.Second
-	// congestionTimeout is how long a node counts as congested after it has held up or rejected a query. It bridges the time between
-	// two refreshes of a dashboard.
-	congestionTimeout = 35 * time.Second
-)
-
-// lastEvent has the time at which something last happened. It is safe for concurrent use.
-type lastEvent struct{ at atomic.Pointer[time.Time] }
-
-func (l *lastEvent) record() { l.at.Store(new(time.Now())) }
-
-func (l *lastEvent) within(d time.Duration) bool {
-	at := l.at.Load()
-	return at != nil && time.Since(*at) < d
-}
+// congestionTimeout is how long a node counts as congested after it has held up or rejected a query. It bridges the time between
+// two refreshes of a dashboard.
+const congestionTimeout = 35 * time.Second
 
 // Congestion describes a node on which the queries of clients wait for long, or are rejected.
 type Congestion struct {
@@ -34,7 +21,7 @@ type Congestion struct {
 // Congestion returns nil if the node is not congested.
 func (e *Engine) Congestion() *Congestion {
 	var c Congestion
-	now, congested := time.Now(), e.metrics.heldUp.within(congestionTimeout)
+	now, congested := time.Now(), e.scheduler.HeldUpWithin(congestionTimeout)
 	recent := e.expensive.since(now.Add(-congestionTimeout))
 	for _, r := range e.Running() {
 		if r.Rule {
@@ -44,7 +31,7 @@ func (e *Engine) Congestion() *Congestion {
 		switch {
 		case r.Waiting:
 			c.Waiting++
-			congested = congested || now.Sub(r.Began)-r.Evaluated >= longWait
+			congested = congested || now.Sub(r.Began)-r.Evaluated >= scheduler.LongWait
 		case r.Sending: // It holds memory.
 			used = now.Sub(r.Began)
 		}

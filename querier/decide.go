@@ -69,7 +69,7 @@ const minSpreadShares = 4
 // queued, when the other nodes probably have no idle cores either.
 func (e *Engine) spread(ctx context.Context, w way) way {
 	isFit := e.opts.Cluster.Fit
-	if w.shares < minSpreadShares || isFit == nil || len(w.rest.Parts) > 0 || leaf.IsForRule(ctx) || e.gate.clients.queued.Load() > 0 {
+	if w.shares < minSpreadShares || isFit == nil || len(w.rest.Parts) > 0 || leaf.IsForRule(ctx) || e.queries.Clients.Queued() > 0 {
 		return w
 	}
 	if spread := w.read.Spread(isFit); len(spread.Parts) > len(w.read.Parts) {

@@ -4,7 +4,7 @@
 //
 //	Engine.Instant, Engine.Range     text, times and limits of a query
 //	  │  scan                        rejects text that is too expensive to parse
-//	  │  gate                        limits running and waiting queries
+//	  │  scheduler                   limits running and waiting queries
 //	  ▼
 //	promql.Engine                    parses
 //	  │  narrow                      copies matchers across joins
@@ -48,7 +48,7 @@
 //   - Series, bytes and samples while the query runs. Bytes are taken from the account of the query and from that of the node before
 //     they are allocated, and released when the query ends. promql does not take its own memory from the account. So each series
 //     also takes the memory that promql will need for it: the weight of its selector.
-//     A query that lacks only memory that other requests hold releases everything, waits, and starts again (waitlist.go).
+//     A query that lacks only memory that other requests hold releases everything, waits, and starts again (package scheduler).
 //   - The memory of the process. If it runs short, the query that holds most is cancelled.
 //   - The time, including the queue. The context is checked while series are selected, merged and read.
 //
@@ -84,9 +84,8 @@
 // Other nodes and regions receive ordinary matchers, and know nothing of users. The result cache has the scope in its key.
 // Errors, warnings and explanations name no nodes if the user has a scope (Conceal).
 //
-// Users take turns in the queues (gate.go), and so do the readers that share one (lane.go). None can fill a queue (queue.go) or use
-// up the memory (consumers.go). Equal range queries wait for each other, and then use the cache (flights.go).
-// Rules have queues of their own (gates.go), and cheap rule groups a reserve of memory (budget.go).
+// Package scheduler divides the slots, the queues and the memory between users, and between the readers that share one. It has separate
+// queues for rules, and lets equal range queries wait for each other, after which they use the cache.
 //
 // An operator sees what runs (running.go), what was expensive (expensive.go) and who fills the node (congestion.go), and can
 // stop it (blocked.go).
@@ -96,8 +95,8 @@
 //	The engine      engine, options, errors, metrics; apart (an engine with its own queues)
 //	A query         query, execution, finished, limited, cost, interruptible, sortbylabel; lists (parsing); active (the file that survives a crash)
 //	Its text        scan, nesting, regex, tree
-//	Queues          gate, gates, lane, queue, flights
-//	Memory          budget, consumers, waitlist, weigh, watch
+//	Queues          scheduling
+//	Memory          budget, weigh, watch
 //	Columns         columns, operands, decide, planned, pushdown, gather, computed, selected, result
 //	promql's reads  queryable, selectors, scoped, downsampled, newest, coverage
 //	The cache       cached, changes, moments, survey, steps

@@ -21,6 +21,7 @@ import (
 	"github.com/barograph-db/barograph/querier/eval"
 	"github.com/barograph-db/barograph/querier/explain"
 	"github.com/barograph-db/barograph/querier/fanout"
+	"github.com/barograph-db/barograph/querier/internal/scheduler"
 	"github.com/barograph-db/barograph/querier/internal/slicing"
 	"github.com/barograph-db/barograph/querier/leaf"
 	"github.com/barograph-db/barograph/querier/narrow"
@@ -44,19 +45,20 @@ type Engine struct {
 	own     *leaf.Leaf    // the store of this node
 	pager   *pager        // the same for copies
 	forks   *atomic.Int64 // operands that are being evaluated beside another one of their query
-	memory  *pool
 	helpers *eval.Helpers
-	gate    *gates // for queries
-	lookups *gates // for all other requests that read
-	served  *gates // for requests of other nodes
-	merges  *gates // for requests of other nodes that read from further nodes
 	watch   *watch
 	running *running
 	active  *activeFile
 	metrics *metrics
 	results *cache.Cache // nil if there is no cache
 	silence silence      // nodes that did not answer about changes
-	flights flights
+
+	scheduler  *scheduler.Scheduler
+	memory     *scheduler.Memory
+	queries    *scheduler.QueueSet
+	lookups    *scheduler.QueueSet // for all other requests of clients that read
+	peerReads  *scheduler.QueueSet // for requests of other nodes
+	peerMerges *scheduler.QueueSet // for requests of other nodes that read from further nodes
 
 	expensive *expensiveLog
 	blocks    *atomic.Pointer[[]Block]
@@ -94,15 +96,19 @@ func New(store leaf.Store, opts Options) (*Engine, error) {
 	if opts.CacheBytes > 0 {
 		e.results = cache.New(opts.CacheBytes, opts.Registerer)
 	}
-	e.memory = &pool{max: opts.MaxBytes, reserve: reserveOf(&opts), metrics: e.metrics, waitlist: newWaitlist(&opts)}
 	e.watch = newWatch(opts.MaxMemory, e.metrics)
 	e.running, e.helpers = newRunning(opts.Logger), &eval.Helpers{}
 	e.expensive, e.blocks = new(expensiveLog), new(atomic.Pointer[[]Block])
-	e.gate = newGates(&opts, e.metrics, opts.MaxQueued).withSmallSlots(1)
-	e.lookups = newGates(&opts, e.metrics, opts.MaxQueued)
+
+	e.scheduler = e.newScheduler()
+	e.memory = e.scheduler.Memory()
+	e.queries = e.scheduler.NewQueueSet(scheduler.QueueSetOptions{MaxQueued: opts.MaxQueued, SmallSlots: 1})
+	e.lookups = e.scheduler.NewQueueSet(scheduler.QueueSetOptions{MaxQueued: opts.MaxQueued})
+
 	// A small query would use up its time on its own node while it waited here for those that other nodes are trying.
-	e.served = newGates(&opts, e.metrics, opts.shortQueue).withSmallSlots(opts.MaxConcurrency)
-	e.merges = newGates(&opts, e.metrics, opts.shortQueue).withSmallSlots(opts.MaxConcurrency)
+	forPeers := scheduler.QueueSetOptions{MaxQueued: opts.shortQueue, SmallSlots: opts.MaxConcurrency}
+	e.peerReads, e.peerMerges = e.scheduler.NewQueueSet(forPeers), e.scheduler.NewQueueSet(forPeers)
+
 	if opts.Cluster.Placement != nil {
 		e.local = leaf.Holding(e.local, opts.Cluster.holds)
 	}
@@ -126,7 +132,7 @@ func New(store leaf.Store, opts Options) (*Engine, error) {
 		UseStartTimestamps:       opts.has(featureStartTimes),
 		Parser:                   e.parser,
 	})
-	active, err := openActiveFile(opts.ActiveQueries, e.gate.slots(), time.Now())
+	active, err := openActiveFile(opts.ActiveQueries, e.queries.Slots(), time.Now())
 	if err != nil {
 		return nil, err
 	}

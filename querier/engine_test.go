@@ -28,7 +28,7 @@ func TestInstantAndRange(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, 60.0, vectorOf(t, r)[0].F)
 	require.EqualValues(t, 3, r.Stats.Samples.TotalSamples)
-	require.Positive(t, e.memory.used.Load())
+	require.Positive(t, e.memory.Used())
 	r.Close()
 
 	r, err = e.Range(context.Background(), "sum(rate(up[1m]))", Window{unix(300), unix(600), time.Minute}, QueryOptions{})
@@ -179,7 +179,7 @@ func TestLimitsWhileRunning(t *testing.T) {
 	})
 }
 
-func TestGate(t *testing.T) {
+func TestQueue(t *testing.T) {
 	entered, leave := make(chan struct{}), make(chan struct{})
 	store := &fakeStore{series: 1, samples: 10, onSelect: func(context.Context, series.Selector) error {
 		entered <- struct{}{}
@@ -200,7 +200,7 @@ func TestGate(t *testing.T) {
 		wg.Go(func() { errs[i] = ask(QueryOptions{}) })
 	}
 	<-entered
-	require.Eventually(t, func() bool { return e.gate.queued() == 1 }, time.Minute, time.Millisecond)
+	require.Eventually(t, func() bool { return e.queries.Queued() == 1 }, time.Minute, time.Millisecond)
 	requireLimit(t, ask(QueryOptions{}), TooMany, limitQueued)
 	leave <- struct{}{}
 	<-entered
@@ -273,9 +273,9 @@ func TestQueryable(t *testing.T) {
 	names, _, err := q.LabelNames(ctx, nil)
 	require.NoError(t, err)
 	require.Equal(t, []string{"__name__", "i"}, names)
-	require.Positive(t, e.memory.used.Load())
+	require.Positive(t, e.memory.Used())
 	require.NoError(t, q.Close())
-	require.Zero(t, e.memory.used.Load())
+	require.Zero(t, e.memory.Used())
 
 	cq, err := e.Queryable().ChunkQuerier(0, 1_000_000)
 	require.NoError(t, err)

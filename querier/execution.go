@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/barograph-db/barograph/querier/internal/scheduler"
 	"github.com/barograph-db/barograph/querier/leaf/wire"
 	"github.com/barograph-db/barograph/storage/base/panics"
 	"github.com/barograph-db/barograph/storage/coverage"
@@ -15,15 +16,11 @@ import (
 
 // execution is one call of Instant or Range, with all its attempts. The accounts that are opened with its context belong to it.
 type execution struct {
-	job      job
-	pool     *pool
-	consumer *consumer
-	// held is the sum of its accounts.
-	held atomic.Int64
-	// claim is how many bytes the queries behind it in the waitlist must leave for it.
-	claim atomic.Int64
-	// waiter is nil until it joins the waitlist, whose lock guards it.
-	waiter *waiter
+	job job
+	// scheduler is that of its node.
+	scheduler *scheduler.Scheduler
+	// memory has the sum of its accounts, and its place on the waitlist.
+	memory scheduler.Query
 
 	// counted is set once Options.OnRead has been called.
 	counted atomic.Bool
@@ -35,16 +32,16 @@ type execution struct {
 
 	// These fields belong to the goroutine that runs the query.
 	attempts  int
-	isLarge   bool    // It has outlasted the slot for small queries.
-	interrupt func()  // ends the attempt; nil if it may not use that slot
-	flight    *flight // that it leads, or nil
+	isLarge   bool              // It has outlasted the slot for small queries.
+	interrupt func()            // ends the attempt; nil if it may not use that slot
+	flight    *scheduler.Flight // that it leads, or nil
 }
 
 type executionKey struct{}
 
 // executionOf returns the execution on this node to which a context belongs, or nil.
 func (e *Engine) executionOf(ctx context.Context) *execution {
-	if x, ok := ctx.Value(executionKey{}).(*execution); ok && x.pool == e.memory {
+	if x, ok := ctx.Value(executionKey{}).(*execution); ok && x.scheduler == e.scheduler {
 		return x
 	}
 	return nil
@@ -70,10 +67,11 @@ type attempt func(context.Context) (*Result, error)
 
 // execute runs a query, and lists it until its result is closed.
 func (e *Engine) execute(ctx context.Context, kind queryKind, about *subject, opts QueryOptions, try attempt) (*Result, error) {
-	x := &execution{pool: e.memory, consumer: e.metrics.consumers.of(ctx)}
+	x := &execution{scheduler: e.scheduler}
 	x.job.began, x.job.execution, x.job.request = time.Now(), x, AccountOf(ctx)
 	x.job.subject.Store(about)
 	listed := e.running.enter(context.WithValue(ctx, executionKey{}, x), &x.job)
+	x.memory.Consumer, x.memory.Number = e.scheduler.ConsumerOf(ctx), x.job.number
 	defer func() {
 		if !x.job.sending.Load() {
 			x.closeAccounts()
@@ -109,8 +107,8 @@ func (e *Engine) runAttempts(ctx context.Context, x *execution, opts QueryOption
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	defer e.memory.waitlist.leave(x)
-	defer func() { e.endFlight(x, ctx.Err() != nil) }()
+	defer e.memory.LeaveWaitlist(&x.memory)
+	defer func() { x.endFlight(ctx.Err() != nil) }()
 
 	need := int64(0)
 	for {
@@ -164,7 +162,7 @@ func (e *Engine) shortOfMemory(ctx context.Context, x *execution, shortage error
 		return e.explain(because(ctx, ctx.Err()))
 	}
 	// Even if the time is up, the limit is the more useful error.
-	e.memory.countRejection(x.consumer)
+	e.countShortage(x.memory.Consumer)
 	return shortage
 }
 

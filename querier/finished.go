@@ -38,11 +38,8 @@ func (e *Engine) finish(ctx context.Context, k queryKind, j *job, res *Result, e
 	}
 
 	e.metrics.observe(k, err, f.Took)
-	j.execution.consumer.observe(f.Took)
 	e.expensive.record(UserName(j.user), &f, now)
-	if !f.Rule && f.Took-f.Cost.Evaluated >= longWait {
-		e.metrics.heldUp.record()
-	}
+	e.scheduler.CountQuery(j.execution.memory.Consumer, f.Took, f.Cost.Evaluated)
 	if e.opts.OnQuery != nil {
 		e.opts.OnQuery(ctx, f)
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
 	"github.com/barograph-db/barograph/querier/cache"
+	"github.com/barograph-db/barograph/querier/internal/scheduler"
 )
 
 // BeforeCheck sets eval.Helpers.BeforeCheck.
@@ -19,7 +20,7 @@ func (e *Engine) LogPanicsTo(logger *slog.Logger) { e.running.logger = logger }
 // BusySlots counts the slots of queries, of requests of other nodes, and of concurrent operands and helpers.
 func (e *Engine) BusySlots() int {
 	const workers = 1000
-	return e.gate.running() + e.served.running() + e.merges.running() + int(e.forks.Load()) + workers - 1 - e.helpers.Idle(workers)
+	return e.queries.Running() + e.peerReads.Running() + e.peerMerges.Running() + int(e.forks.Load()) + workers - 1 - e.helpers.Idle(workers)
 }
 
 // ClearCache empties the cache of results. No query may be running.
@@ -27,35 +28,30 @@ func (e *Engine) ClearCache() { e.results = cache.New(e.opts.CacheBytes, nil) }
 
 // OccupyRegularSlots leaves only the slots for small queries to clients and other nodes. No query may be running.
 func (e *Engine) OccupyRegularSlots(ctx context.Context) (release func(), err error) {
-	held := map[*gate][]int{}
-	for _, g := range []*gate{e.gate.clients, e.served.clients, e.merges.clients} {
-		for range g.slots - g.smallSlots {
-			slot, err := g.enter(ctx, nil)
+	var held []*scheduler.Ticket
+	for _, q := range []*scheduler.Queue{e.queries.Clients, e.peerReads.Clients, e.peerMerges.Clients} {
+		for range q.Slots - q.SmallSlots {
+			ticket, err := q.Enter(ctx, requestOf(ctx))
 			if err != nil {
 				return nil, err
 			}
-			held[g] = append(held[g], slot)
+			held = append(held, ticket)
 		}
 	}
 	return sync.OnceFunc(func() {
-		for g, slots := range held {
-			for _, slot := range slots {
-				g.leave(slot)
-			}
+		for _, ticket := range held {
+			ticket.Leave()
 		}
 	}), nil
 }
-
-// SmallQueryTimeout is how long a query may run in the slot for small queries.
-const SmallQueryTimeout = smallQueryTimeout
 
 // RequeuedCount returns how many requests have outlasted a slot for small queries.
 func (e *Engine) RequeuedCount() int { return int(testutil.ToFloat64(e.metrics.requeued)) }
 
 // ExhaustMemory takes all memory of the node, as other requests could.
 func (e *Engine) ExhaustMemory() (release func()) {
-	e.memory.used.Add(e.memory.max)
-	return func() { e.memory.used.Add(-e.memory.max) }
+	e.memory.Release(nil, nil, -e.opts.MaxBytes) // Take would refuse that much while queries hold any.
+	return func() { e.memory.Release(nil, nil, e.opts.MaxBytes) }
 }
 
 // LimitQueryBytes replaces Options.MaxQueryBytes until restore is called. No query may be running at either time.

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/querier"
+	"github.com/barograph-db/barograph/querier/internal/scheduler"
 )
 
 // An interruption is one way in which a query can be stopped.
@@ -63,7 +64,7 @@ var interruptions = []interruption{
 			})
 			a.cleanUp = release
 			return func() {
-				outlast(querier.SmallQueryTimeout)
+				outlast(scheduler.SmallQueryTimeout)
 				release()
 			}
 		},

@@ -36,7 +36,7 @@ func TestLimited(t *testing.T) {
 						require.NoError(t, err)
 						require.Equal(t, 100, cut.Total, ask)
 						require.Equal(t, first, fmt.Sprint(cut.Value), ask)
-						require.Equal(t, resultBytes(cut.Value), e.memory.used.Load(), ask)
+						require.Equal(t, resultBytes(cut.Value), e.memory.Used(), ask)
 						other, err := query(QueryOptions{}) // It reuses the released memory.
 						require.NoError(t, err)
 						other.Close()

@@ -103,8 +103,8 @@ func newTestEngine(t testing.TB, store *fakeStore, opts Options) *Engine {
 	e, err := New(store, opts)
 	require.NoError(t, err)
 	t.Cleanup(func() {
-		require.Zero(t, e.memory.used.Load(), "bytes held at the end")
-		require.Zero(t, e.gate.running(), "queries running at the end")
+		require.Zero(t, e.memory.Used(), "bytes held at the end")
+		require.Zero(t, e.queries.Running(), "queries running at the end")
 		require.NoError(t, e.Close())
 	})
 	return e

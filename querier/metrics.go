@@ -27,10 +27,6 @@ type metrics struct {
 	received prometheus.Counter
 
 	requeued, coalesced, blocked prometheus.Counter
-	// heldUp is recorded when a client's request is rejected, or has waited for long.
-	heldUp lastEvent
-
-	consumers *consumers
 }
 
 func newMetrics(reg prometheus.Registerer, e *Engine) *metrics {
@@ -38,29 +34,28 @@ func newMetrics(reg prometheus.Registerer, e *Engine) *metrics {
 	f.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "barograph_querier_running_queries",
 		Help: "Queries being evaluated.",
-	}, func() float64 { return float64(e.gate.running()) })
+	}, func() float64 { return float64(e.queries.Running()) })
 	f.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "barograph_querier_queued_queries",
 		Help: "Queries in the queue.",
-	}, func() float64 { return float64(e.gate.queued()) })
+	}, func() float64 { return float64(e.queries.Queued()) })
 	f.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "barograph_querier_running_lookups",
 		Help: "Requests for series, labels and other metadata that are in progress.",
-	}, func() float64 { return float64(e.lookups.running()) })
+	}, func() float64 { return float64(e.lookups.Running()) })
 	f.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "barograph_querier_queued_lookups",
 		Help: "Requests for series, labels and other metadata in the queue.",
-	}, func() float64 { return float64(e.lookups.queued()) })
+	}, func() float64 { return float64(e.lookups.Queued()) })
 	f.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "barograph_querier_held_bytes",
 		Help: "Memory held by queries; limited by query.max_bytes.",
-	}, func() float64 { return float64(e.memory.used.Load()) })
+	}, func() float64 { return float64(e.memory.Used()) })
 	f.NewCounterFunc(prometheus.CounterOpts{
 		Name: "barograph_querier_active_file_failures_total",
 		Help: "Failed writes to the file of running queries.",
 	}, func() float64 { return float64(e.active.failures.Load()) })
 	return &metrics{
-		consumers: newConsumers(reg),
 		queries: f.NewCounterVec(prometheus.CounterOpts{
 			Name: "barograph_querier_queries_total",
 			Help: "Queries by kind and result: ok or the type of error.",
@@ -125,14 +120,4 @@ func (m *metrics) observe(k queryKind, err error, took time.Duration) {
 	}
 	m.queries.WithLabelValues(string(k), result).Inc()
 	m.duration.WithLabelValues(string(k)).Observe(took.Seconds())
-}
-
-// countRejection counts a request that the queue or the memory had no room for. Its consumer may be nil.
-func (m *metrics) countRejection(c *consumer) {
-	if c != nil {
-		c.rejected.Inc()
-	}
-	if c == nil || !c.rules {
-		m.heldUp.record()
-	}
 }

@@ -228,7 +228,7 @@ func (v *vectorizer) reserveFork() bool {
 		return false
 	}
 	e := v.source.engine
-	if e.forks.Add(1) > int64(e.gate.clients.slots-e.gate.running()) {
+	if e.forks.Add(1) > int64(e.queries.Clients.Slots-e.queries.Running()) {
 		e.forks.Add(-1)
 		return false
 	}

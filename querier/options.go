@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/querier/internal/scheduler"
 	"github.com/barograph-db/barograph/querier/leaf"
 	"github.com/barograph-db/barograph/querier/plan"
 	"github.com/barograph-db/barograph/querier/selectors"
@@ -263,13 +264,14 @@ const (
 	limitPoints      limitName = "max_points"
 	limitSteps       limitName = "max_subquery_steps"
 	limitVisits      limitName = "max_subquery_points"
-	limitQueued      limitName = "max_queued"
 	limitSamples     limitName = "max_samples"
 	limitSeries      limitName = "max_series"
 	limitQueryBytes  limitName = "max_query_bytes"
-	limitBytes       limitName = "max_bytes"
 	limitMemory      limitName = "max_memory"
 	limitTimeout     limitName = "timeout"
+
+	limitQueued = limitName(scheduler.LimitQueued)
+	limitBytes  = limitName(scheduler.LimitBytes)
 )
 
 func (l limitName) key() string { return "query." + string(l) }

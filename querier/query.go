@@ -95,12 +95,11 @@ func (q *query) exec(ctx context.Context, own *job) *promql.Result {
 func (q *query) admit(ctx context.Context, own *job) (leave func(), err error) {
 	e := q.engine
 	own.turn.Store(false)
-	var interrupt func()
+	r := requestOf(ctx)
 	if own.execution != nil {
-		interrupt = own.execution.interrupt
-		ctx = context.WithValue(ctx, leadsKey{}, own.execution.flight)
+		r.Interrupt, r.Leads = own.execution.interrupt, own.execution.flight
 	}
-	slot, leaveGate, err := e.gate.enter(ctx, interrupt)
+	ticket, err := e.queries.Enter(ctx, r)
 	q.waited = time.Since(own.began)
 	if err != nil {
 		return nil, e.explain(because(ctx, err))
@@ -108,11 +107,11 @@ func (q *query) admit(ctx context.Context, own *job) (leave func(), err error) {
 
 	own.turn.Store(true)
 	own.meter.enterSlot()
-	e.active.begin(slot, q.recorded(), time.Now())
+	e.active.begin(ticket.Slot(), q.recorded(), time.Now())
 	return func() {
-		e.active.end(slot)
+		e.active.end(ticket.Slot())
 		own.meter.leaveSlot()
-		leaveGate()
+		ticket.Leave()
 	}, nil
 }
 

@@ -73,7 +73,7 @@ type labelQuerier struct {
 // without a context, so the first call also tells whose memory it uses.
 func (q *labelQuerier) restrict(ctx context.Context, ms []*labels.Matcher) []*labels.Matcher {
 	if q.owner && !q.used {
-		q.account.consumer, q.used = q.engine.metrics.consumers.of(ctx), true
+		q.account.consumer, q.used = q.engine.scheduler.ConsumerOf(ctx), true
 	}
 	return scope.Of(ctx).Restrict(ms)
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/querier/internal/scheduler"
 	"github.com/barograph-db/barograph/storage/base/backoff"
 	"github.com/barograph-db/barograph/storage/changes"
 	"github.com/barograph-db/barograph/storage/scope"
@@ -52,9 +53,8 @@ func onTimedNode(t *testing.T, opts Options, test func(*testing.T, *timedNode)) 
 		test(t, n)
 		time.Sleep(opts.Timeout)
 		require.Empty(t, n.Running())
-		require.Empty(t, n.flights.mu.byKey)
-		require.Empty(t, n.gate.clients.mu.lanes)
-		require.Zero(t, n.memory.used.Load())
+		require.True(t, n.queries.Clients.IsIdle())
+		require.Zero(t, n.memory.Used())
 		require.NoError(t, n.Close())
 	})
 }
@@ -98,7 +98,7 @@ func TestSmallQueriesPassHeavyOnes(t *testing.T) {
 			ofAnotherUser := n.start(n.as("other", Asker{}), time.Minute)
 
 			small := <-n.start(n.as("grafana", Asker{Person: person}), time.Millisecond)
-			require.Equal(t, timedOutcome{took: smallQueryTimeout + time.Millisecond}, small)
+			require.Equal(t, timedOutcome{took: scheduler.SmallQueryTimeout + time.Millisecond}, small)
 			require.Equal(t, timedOutcome{took: time.Minute}, <-ofAnotherUser)
 			for _, done := range heavy {
 				require.NoError(t, (<-done).err)
@@ -111,7 +111,7 @@ func TestSmallQueriesPassHeavyOnes(t *testing.T) {
 func TestQueryMovesToASlotThatHasBecomeFree(t *testing.T) {
 	onTimedNode(t, Options{}, func(t *testing.T, n *timedNode) {
 		for range 3 {
-			n.start(t.Context(), smallQueryTimeout/2)
+			n.start(t.Context(), scheduler.SmallQueryTimeout/2)
 		}
 		require.Equal(t, timedOutcome{took: time.Minute}, <-n.start(t.Context(), time.Minute))
 	})
@@ -135,12 +135,12 @@ func TestPeersTryTheirQueriesAtTheSameTime(t *testing.T) {
 		began := time.Now()
 		var admitted []func()
 		for range heavy + tried {
-			_, admission, err := serving{n.Engine, n.served}.Admit(t.Context())
+			_, admission, err := serving{n.Engine, n.peerReads}.Admit(t.Context())
 			require.NoError(t, err)
 			admitted = append(admitted, admission.Close)
 		}
 		require.Zero(t, time.Since(began))
-		time.Sleep(2 * smallQueryTimeout)
+		time.Sleep(2 * scheduler.SmallQueryTimeout)
 		require.EqualValues(t, tried, testutil.ToFloat64(n.metrics.requeued))
 		for _, leave := range admitted {
 			leave()
@@ -149,7 +149,7 @@ func TestPeersTryTheirQueriesAtTheSameTime(t *testing.T) {
 }
 
 func TestFollowersGiveTheirTurnsToTheLeader(t *testing.T) {
-	for shared, wait := range map[time.Duration]time.Duration{time.Millisecond: smallQueryTimeout, time.Second: time.Minute} {
+	for shared, wait := range map[time.Duration]time.Duration{time.Millisecond: scheduler.SmallQueryTimeout, time.Second: time.Minute} {
 		onTimedNode(t, Options{CacheBytes: megabyte}, func(t *testing.T, n *timedNode) {
 			planner := n.as("grafana", Asker{Person: "planner"})
 			for i := range 20 {
@@ -167,13 +167,13 @@ func TestEqualQueriesAreComputedOnce(t *testing.T) {
 	onTimedNode(t, Options{CacheBytes: megabyte}, func(t *testing.T, n *timedNode) {
 		leader, cancel := context.WithCancel(t.Context())
 		first := n.start(leader, time.Minute)
-		held := n.memory.used.Load()
+		held := n.memory.Used()
 		var followers []<-chan timedOutcome
 		for range 40 {
 			followers = append(followers, n.start(t.Context(), time.Minute))
 		}
-		require.Equal(t, 1, n.gate.running())
-		require.Equal(t, held, n.memory.used.Load())
+		require.Equal(t, 1, n.queries.Running())
+		require.Equal(t, held, n.memory.Used())
 
 		time.Sleep(time.Second)
 		cancel()
@@ -263,7 +263,7 @@ func TestCulpritIsFoundAndBlocked(t *testing.T) {
 		}
 		victim := n.start(n.as("grafana", Asker{Dashboard: "shop"}), time.Second)
 		require.Nil(t, n.Congestion())
-		time.Sleep(2 * longWait)
+		time.Sleep(2 * scheduler.LongWait)
 		require.Equal(t, &Congestion{Waiting: 4, Top: QueryKey{User: "grafana", Dashboard: "plan"}}, n.Congestion())
 
 		n.SetBlocks([]Block{{User: "grafana", Dashboard: "plan", Reason: "too heavy"}})
@@ -286,13 +286,13 @@ func TestEachRuleOfGrafanaIsAReader(t *testing.T) {
 		rule := func(uid string) context.Context {
 			return n.as("grafana", Asker{GrafanaRule: uid, Person: "grafana_scheduler", IP: "192.0.2.1"})
 		}
-		require.NotEqual(t, readerOf(rule("heavy")), readerOf(rule("light")))
+		require.NotEqual(t, requestOf(rule("heavy")).Reader, requestOf(rule("light")).Reader)
 
 		var running []<-chan timedOutcome
 		for range 5 {
 			running = append(running, n.start(rule("heavy"), time.Minute))
 		}
-		time.Sleep(2 * longWait)
+		time.Sleep(2 * scheduler.LongWait)
 		require.Equal(t, QueryKey{User: "grafana", GrafanaRule: "heavy"}, n.Congestion().Top)
 		for _, done := range running {
 			<-done

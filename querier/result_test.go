@@ -36,7 +36,7 @@ func TestAnswersAreThoseOfPromql(t *testing.T) {
 			want.Close()
 		}
 	}
-	require.Zero(t, columns.memory.used.Load())
+	require.Zero(t, columns.memory.Used())
 	require.Zero(t, testutil.ToFloat64(columns.metrics.columnar.WithLabelValues("left")))
 }
 
@@ -67,7 +67,7 @@ func TestPairsThatAreRefused(t *testing.T) {
 	_, err := e.Instant(context.Background(), "up / on () up", unix(300), QueryOptions{})
 	require.ErrorContains(t, err, "many-to-many matching not allowed")
 	require.Equal(t, Execution, KindOf(err))
-	require.Zero(t, e.memory.used.Load())
+	require.Zero(t, e.memory.Used())
 	r, err := e.Instant(context.Background(), "up * on () group_left () sum(up)", unix(300), QueryOptions{})
 	require.NoError(t, err)
 	defer r.Close()

@@ -17,6 +17,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/querier/eval"
+	"github.com/barograph-db/barograph/querier/internal/scheduler"
 	"github.com/barograph-db/barograph/querier/leaf"
 	"github.com/barograph-db/barograph/storage/base/excerpt"
 	"github.com/barograph-db/barograph/storage/base/panics"
@@ -96,7 +97,7 @@ const cutMark = "..."
 
 func shownQuery(text string) string { return excerpt.Head(text, shownText, cutMark) }
 
-// running has all running and waiting queries. The gates and the waitlist limit their number.
+// running has all running and waiting queries. The scheduler limits their number.
 type running struct {
 	first  uint64 // makes IDs different after a restart, and on other nodes
 	logger *slog.Logger
@@ -202,7 +203,7 @@ func (j *job) show() Running {
 
 func (j *job) held() int64 {
 	if j.execution != nil {
-		return j.execution.held.Load()
+		return j.execution.memory.Held()
 	}
 	return j.account.held()
 }
@@ -212,7 +213,7 @@ func (j *job) held() int64 {
 func (r *running) heldBytes() int64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if time.Since(r.mu.heldAt) < memoryPollInterval {
+	if time.Since(r.mu.heldAt) < scheduler.PollInterval {
 		return r.mu.held
 	}
 

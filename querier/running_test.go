@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/querier/internal/scheduler"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -41,9 +42,9 @@ func TestRunning(t *testing.T) {
 	window := Window{Start: unix(0), End: unix(600), Step: time.Minute}
 	go ask("up", Asker{Client: "192.0.2.1:3000"}, window)
 	<-begun
-	_, leave, err := e.gate.enter(AskedBy(t.Context(), Asker{Rule: true}), nil) // Rules have a slot of their own.
+	ticket, err := e.queries.Enter(AskedBy(t.Context(), Asker{Rule: true}), scheduler.Request{}) // Rules have a slot of their own.
 	require.NoError(t, err)
-	defer leave()
+	defer ticket.Leave()
 	go ask("down", Asker{Rule: true}, window)
 	require.Eventually(t, func() bool { return len(e.Running()) == 2 }, time.Minute, time.Millisecond)
 

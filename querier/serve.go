@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/prometheus/promql"
 
 	"github.com/barograph-db/barograph/querier/eval"
+	"github.com/barograph-db/barograph/querier/internal/scheduler"
 	"github.com/barograph-db/barograph/querier/leaf"
 	"github.com/barograph-db/barograph/querier/leaf/wire"
 	"github.com/barograph-db/barograph/storage/base/panics"
@@ -21,7 +22,7 @@ import (
 // to merge replicas have a third queue: they wait for other nodes' second one.
 func (e *Engine) Server() *wire.Server {
 	return wire.NewServer(wire.ServerOptions{
-		Node: e.local, Limits: serving{e, e.served}, MergeLimits: serving{e, e.merges}, Registerer: e.opts.Registerer,
+		Node: e.local, Limits: serving{e, e.peerReads}, MergeLimits: serving{e, e.peerMerges}, Registerer: e.opts.Registerer,
 		Pager: e.pager,
 	})
 }
@@ -29,7 +30,7 @@ func (e *Engine) Server() *wire.Server {
 // serving implements the limits for requests of other nodes.
 type serving struct {
 	engine *Engine
-	queue  *gates
+	queues *scheduler.QueueSet
 }
 
 // servedName describes the request of another node in errors about too many bytes.
@@ -40,11 +41,11 @@ func (s serving) Admit(ctx context.Context) (context.Context, *wire.Admission, e
 	e := s.engine
 	own := &job{began: time.Now(), account: e.account(ctx)}
 	ctx = e.running.enter(ctx, own)
-	var interrupt func()
+	r := requestOf(ctx)
 	if !wire.IsRequeued(ctx) {
-		interrupt = func() { own.stop(wire.ErrRequeued) }
+		r.Interrupt = func() { own.stop(wire.ErrRequeued) }
 	}
-	_, leave, err := s.queue.enter(ctx, interrupt)
+	ticket, err := s.queues.Enter(ctx, r)
 	if err != nil {
 		e.running.leave(own)
 		return ctx, nil, e.explain(because(ctx, err))
@@ -54,7 +55,7 @@ func (s serving) Admit(ctx context.Context) (context.Context, *wire.Admission, e
 	own.meter.enterSlot()
 	worked := sync.OnceFunc(func() {
 		own.meter.leaveSlot()
-		leave()
+		ticket.Leave()
 	})
 	return ctx, &wire.Admission{
 		Take:     func(n int64) error { return account.Take(n, servedName) },

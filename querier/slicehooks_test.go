@@ -24,4 +24,4 @@ func (e *Engine) SliceCount(result string) int {
 }
 
 // HeldBytes returns the memory that all requests hold.
-func (e *Engine) HeldBytes() int64 { return e.memory.used.Load() }
+func (e *Engine) HeldBytes() int64 { return e.memory.Used() }

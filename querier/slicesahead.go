@@ -49,7 +49,7 @@ func (s *slicedRange) roomAhead() int64 {
 func (s *slicedRange) planAhead(ctx context.Context) {
 	e := s.engine
 	count := min(int64(1+e.helpers.Idle(s.workers)), s.roomAhead()/max(1, sliceHeadroom*s.sliceBytes))
-	if count < 1 || e.executionOf(ctx).waiter != nil || s.joined.account.MemoryIsShort() {
+	if count < 1 || e.executionOf(ctx).memory.HasWaited() || s.joined.account.MemoryIsShort() {
 		count = 1
 	}
 	for cutter := *s.cutter; count > 0 && !cutter.Done(); count-- {

@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/querier/internal/scheduler"
 	"github.com/barograph-db/barograph/querier/selectors"
 	"github.com/barograph-db/barograph/storage/scope"
 	"github.com/barograph-db/barograph/storage/series"
@@ -47,7 +48,7 @@ func onTightNode(t *testing.T, opts Options, test func(*testing.T, *tightNode)) 
 		n.Engine = newTestEngine(t, store, opts)
 		test(t, n)
 		require.Empty(t, n.Running())
-		require.Zero(t, n.memory.waitlist.length.Load())
+		require.Zero(t, n.memory.Waiting())
 	})
 }
 
@@ -110,7 +111,7 @@ func TestRulesAndTheOldestGetMemoryFirst(t *testing.T) {
 		release := n.hold(50)
 		queue := func(ctx context.Context) <-chan error {
 			done := n.start(ctx, 60)
-			time.Sleep(3 * claimInterval)
+			time.Sleep(3 * scheduler.ClaimInterval)
 			return done
 		}
 		older, newer, rule := queue(t.Context()), queue(t.Context()), queue(AskedBy(t.Context(), Asker{Rule: true}))
@@ -130,7 +131,7 @@ func TestReadersTakeTurnsForMemory(t *testing.T) {
 		release := n.hold(50)
 		queue := func(person string) <-chan error {
 			done := n.start(AskedBy(t.Context(), Asker{Person: person}), 60)
-			time.Sleep(3 * claimInterval)
+			time.Sleep(3 * scheduler.ClaimInterval)
 			return done
 		}
 		var heavy []<-chan error
@@ -177,11 +178,11 @@ func TestQueryThatWaitsForMemory(t *testing.T) {
 		defer request.Close()
 		done := n.start(ctx, 40)
 		id := n.Running()[0].ID
-		time.Sleep(2 * claimInterval)
+		time.Sleep(2 * scheduler.ClaimInterval)
 
 		require.True(t, n.Running()[0].Waiting)
-		require.EqualValues(t, 70*megabyte, n.memory.used.Load(), "it holds no memory")
-		require.Zero(t, n.gate.running(), "it holds no slot")
+		require.EqualValues(t, 70*megabyte, n.memory.Used(), "it holds no memory")
+		require.Zero(t, n.queries.Running(), "it holds no slot")
 		require.NoError(t, <-n.start(t.Context(), 20), "a query that fits goes ahead")
 		requireLimit(t, <-n.start(t.Context(), 40), TooMany, limitBytes) // The waitlist is full.
 
@@ -247,11 +248,11 @@ func TestQueriesWaitForTheMemoryOfTheirUser(t *testing.T) {
 
 func TestWorkForAnotherNodeNeverWaits(t *testing.T) {
 	onTightNode(t, Options{}, func(t *testing.T, n *tightNode) {
-		_, served, err := serving{n.Engine, n.served}.Admit(t.Context())
+		_, served, err := serving{n.Engine, n.peerReads}.Admit(t.Context())
 		require.NoError(t, err)
 		require.NoError(t, served.Take(70*megabyte))
 		waiting := n.start(t.Context(), 40)
-		time.Sleep(2 * claimInterval)
+		time.Sleep(2 * scheduler.ClaimInterval)
 
 		require.NoError(t, <-n.start(t.Context(), 2), "a small query ignores the claim")
 		require.NoError(t, served.Take(20*megabyte), "and so does another node")

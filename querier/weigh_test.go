@@ -33,9 +33,9 @@ func heldAndUsed(e *Engine, f func()) (held, grown int64) {
 		defer tick.Stop()
 		for ; ctx.Err() == nil; <-tick.C {
 			// The account may shrink while the heap is measured, but never grow by much.
-			h := e.memory.used.Load()
+			h := e.memory.Used()
 			g := live() - before
-			held, grown = max(held, h, e.memory.used.Load()), max(grown, g)
+			held, grown = max(held, h, e.memory.Used()), max(grown, g)
 		}
 	})
 	f()

@@ -1,15 +1,11 @@
-package querier
+package scheduler
 
 import (
 	"cmp"
-	"context"
 	"time"
-
-	"github.com/barograph-db/barograph/cluster/placement"
-	"github.com/barograph-db/barograph/storage/scope"
 )
 
-// The types of this file belong to a gate, and are guarded by its lock.
+// The types of this file belong to a Queue, and are guarded by its lock.
 
 type slotKind int
 
@@ -28,17 +24,18 @@ const (
 	ticketKinds
 )
 
-// A ticket is a request that runs or waits.
-type ticket struct {
+// Ticket is a request that runs or waits.
+type Ticket struct {
+	queue     *Queue
 	kind      ticketKind
 	lane      *lane
 	reader    *reader
-	interrupt func()      // see gate.enter
+	interrupt func()      // see Request.Interrupt
 	timer     *time.Timer // ends its time in a slot for small queries; nil outside of one
 	slot      int
 	// A request may lead or follow a flight. Followers never get a slot: while their leader waits, they have its kind, and give it
 	// their turns. Otherwise a shared panel would wait behind the heavy graphs of whoever asked for it first.
-	leads, follows *flight
+	leads, follows *Flight
 
 	// The remaining fields are set if it has had to wait. outcome receives nil when it has a slot, or the reason for its rejection.
 	outcome chan error
@@ -46,7 +43,10 @@ type ticket struct {
 	bytes   int64
 }
 
-func (t *ticket) countRunning(n int) {
+// Slot returns the number of the request's slot.
+func (t *Ticket) Slot() int { return t.slot }
+
+func (t *Ticket) countRunning(n int) {
 	t.lane.running += n
 	t.reader.running += n
 }
@@ -79,36 +79,21 @@ func (c *contender) queueUsage() queueUsage {
 // lane has the requests of one consumer.
 type lane struct {
 	contender
-	consumer *consumer // nil for clients without a user
+	consumer *Consumer // nil for clients without a user
 	limit    int       // of running queries; 0 means no limit
 	small    int       // queries in slots for small queries
-	readers  map[readerKey]*reader
+	readers  map[Reader]*reader
 }
 
-// A reader is one of the people, dashboards or machines that share a credential.
+// reader has the requests of one Reader in a lane.
 type reader struct {
 	contender
-	key      readerKey
+	key      Reader
 	requests int                    // that run or wait
-	queues   [ticketKinds][]*ticket // oldest first
+	queues   [ticketKinds][]*Ticket // oldest first
 }
 
-// readerKey identifies a reader. Clients can choose it freely, since it only divides their own user's share.
-type readerKey struct {
-	tenant, name string
-	node         placement.NodeID
-}
-
-func readerOf(ctx context.Context) readerKey {
-	a := askerOf(ctx)
-	key := readerKey{name: cmp.Or(a.GrafanaRule, a.Person, a.Dashboard, a.IP), node: a.Node}
-	if u := scope.UserOf(ctx); u != nil {
-		key.tenant = u.Tenant
-	}
-	return key
-}
-
-func (l *lane) reader(key readerKey) *reader {
+func (l *lane) reader(key Reader) *reader {
 	r := l.readers[key]
 	if r == nil {
 		r = &reader{key: key}
@@ -118,7 +103,7 @@ func (l *lane) reader(key readerKey) *reader {
 }
 
 // next returns the request that gets the lane's next slot, which the lane must want.
-func (l *lane) next(kind slotKind) *ticket {
+func (l *lane) next(kind slotKind) *Ticket {
 	var next *reader
 	for _, r := range l.readers {
 		if r.wants(kind) && (next == nil || r.precedes(&next.contender, kind)) {
@@ -139,7 +124,7 @@ func (l *lane) next(kind slotKind) *ticket {
 }
 
 // newest returns the last request that the reader has sent among those that wait.
-func (r *reader) newest() (newest *ticket) {
+func (r *reader) newest() (newest *Ticket) {
 	for _, queue := range r.queues {
 		if n := len(queue); n > 0 && (newest == nil || queue[n-1].began.After(newest.began)) {
 			newest = queue[n-1]

@@ -1,10 +1,9 @@
-package querier
+package scheduler
 
 import (
 	"context"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
@@ -13,10 +12,12 @@ import (
 	"github.com/barograph-db/barograph/storage/scope"
 )
 
-// consumer is what the node's slots, queues and memory are divided between: the requests of a user, or the rules that it
+// Consumer is what the node's slots, queues and memory are divided between: the requests of a user, or the rules that it
 // owns. Rules are separate so that a user's dashboards can't delay its alerts. All tenants of a user are one consumer,
 // since the client chooses the tenant. Rules without an owner are one consumer, together with the requests of other nodes' rules.
-type consumer struct {
+//
+// Wherever a consumer is passed, nil stands for the clients without a user.
+type Consumer struct {
 	consumerKey
 	bytes atomic.Int64
 
@@ -31,7 +32,9 @@ type consumerKey struct {
 	cheap bool
 }
 
-func (c *consumer) isCheap() bool { return c != nil && c.cheap }
+func (c *Consumer) isRules() bool { return c != nil && c.rules }
+
+func (c *Consumer) isCheap() bool { return c != nil && c.cheap }
 
 // shareRatio limits what one consumer may hold of a queue or of the memory to this multiple of what remains free. The first
 // one to take all it can gets three quarters, the next one three quarters of the rest, and so on.
@@ -41,29 +44,58 @@ const shareRatio = 3
 func withinShare(held, free int64) bool { return (held+shareRatio-1)/shareRatio <= free }
 
 // fits reports whether the consumer may hold n bytes in all, if the others leave so much room.
-func (c *consumer) fits(n, room int64) bool {
+func (c *Consumer) fits(n, room int64) bool {
 	return n <= room && (c == nil || withinShare(n, room-n))
 }
 
 // roomFor returns how much memory must be free for the consumer to take n more bytes within its share.
-func (c *consumer) roomFor(n int64) int64 {
+func (c *Consumer) roomFor(n int64) int64 {
 	if c == nil {
 		return n
 	}
 	return n + (c.bytes.Load()+n+shareRatio-1)/shareRatio
 }
 
-// observe counts a query that has ended.
-func (c *consumer) observe(took time.Duration) {
-	if c != nil {
-		c.queries.Inc()
-		c.seconds.Add(took.Seconds())
+const (
+	// requestOverhead is about what any waiting request holds in addition to Request.Bytes: stacks, buffers and a small form.
+	requestOverhead = 64 << 10
+	// minQueuedBytes lets a queue of the default length fill with ordinary requests, however little memory queries have.
+	minQueuedBytes = 32 << 20
+)
+
+// waitLimits bounds the requests that wait in a Queue, or for memory.
+type waitLimits struct{ MaxQueued, maxQueuedBytes int64 }
+
+// waitLimits leaves at least half of the memory to the queries that run, since only these free any.
+func (o *Options) waitLimits(length int) waitLimits {
+	return waitLimits{MaxQueued: int64(length), maxQueuedBytes: max(o.MaxBytes/2, minQueuedBytes)}
+}
+
+// queueUsage is how much of a queue some requests take.
+type queueUsage struct{ requests, bytes int64 }
+
+// exceeded returns the limit that keeps a request of a consumer from waiting, or "". own is what the consumer has of all.
+func (w waitLimits) exceeded(c *Consumer, own, all queueUsage, bytes int64) Limit {
+	// Rules without an owner may wait even if the queue is full.
+	if c.isRules() && c.user == "" && own.requests < w.MaxQueued {
+		return ""
 	}
+
+	// The first request of a consumer only needs a free place.
+	hasShare := c != nil && own.requests > 0
+	placesLeft, bytesLeft := w.MaxQueued-all.requests-1, w.maxQueuedBytes-all.bytes-bytes
+	switch {
+	case placesLeft < 0, hasShare && !withinShare(own.requests+1, placesLeft):
+		return LimitQueued
+	case bytesLeft < 0, hasShare && !withinShare(own.bytes+bytes, bytesLeft):
+		return LimitBytes
+	}
+	return ""
 }
 
 // consumers has the consumers that have been active since the node started, so at most three for each user.
 type consumers struct {
-	all sync.Map // of *consumer by consumerKey
+	all sync.Map // of *Consumer by consumerKey
 
 	running, queued, held      *prometheus.GaugeVec
 	queries, seconds, rejected *prometheus.CounterVec
@@ -103,27 +135,28 @@ func newConsumers(reg prometheus.Registerer) *consumers {
 	return cs
 }
 
-// of returns the consumer of a request, or nil if it has no user and is not that of a rule.
-func (cs *consumers) of(ctx context.Context) *consumer {
-	key := consumerKey{rules: askerOf(ctx).Rule, cheap: leaf.IsForCheapRule(ctx)}
+// ConsumerOf returns the consumer of a request, or nil if it has no user and is not that of a rule.
+func (s *Scheduler) ConsumerOf(ctx context.Context) *Consumer {
+	key := consumerKey{rules: leaf.IsForRule(ctx), cheap: leaf.IsForCheapRule(ctx)}
 	if u := scope.UserOf(ctx); u != nil {
 		key.user = u.Name
 	} else if !key.rules {
 		return nil
 	}
-	c, ok := cs.all.Load(key)
+
+	c, ok := s.consumers.all.Load(key)
 	if !ok {
-		c, _ = cs.all.LoadOrStore(key, cs.newConsumer(key))
+		c, _ = s.consumers.all.LoadOrStore(key, s.consumers.newConsumer(key))
 	}
-	return c.(*consumer)
+	return c.(*Consumer)
 }
 
-func (cs *consumers) newConsumer(key consumerKey) *consumer {
+func (cs *consumers) newConsumer(key consumerKey) *Consumer {
 	by := prometheus.Labels{"user": key.user, "source": "api"}
 	if key.rules {
 		by["source"] = "rules"
 	}
-	return &consumer{
+	return &Consumer{
 		consumerKey: key,
 		running:     cs.running.With(by), queued: cs.queued.With(by), held: cs.held.With(by),
 		queries: cs.queries.With(by), seconds: cs.seconds.With(by), rejected: cs.rejected.With(by),
@@ -137,7 +170,7 @@ func (cs *consumers) Describe(to chan<- *prometheus.Desc) { cs.held.Describe(to)
 func (cs *consumers) Collect(to chan<- prometheus.Metric) {
 	held := map[prometheus.Gauge]int64{} // All rules of an owner share a gauge.
 	for _, v := range cs.all.Range {
-		c := v.(*consumer)
+		c := v.(*Consumer)
 		held[c.held] += c.bytes.Load()
 	}
 	for gauge, bytes := range held {
