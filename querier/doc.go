@@ -11,7 +11,7 @@
 //	  │  eval                        evaluates the parts that it supports, over columns and on all cores
 //	  ▼
 //	promql.Engine                    evaluates the rest, if any; reads series through Queryable, with estimates
-//	  │                              of the samples that downsampling has dropped (downsampled.go)
+//	  │                              of the samples that downsampling has dropped (promql_downsampled.go)
 //	  │
 //	  ▼
 //	plan ─► fanout ─► leaf           choose a node for each shard; ask the nodes; read this node's part
@@ -20,17 +20,17 @@
 //	          merge                  one set of series for promql (or of chunks, for remote read)
 //
 // If possible, other nodes aggregate their own series: the request also goes through plan, fanout and leaf, and eval on
-// the other node computes its part. decide.go decides which nodes evaluate an expression, both for running queries and
-// for plans that are only shown (planned.go). If gaps leave no single replica with all samples of a shard, one replica
-// reads the others, merges their series and computes that part (replica.go). Operands that need other nodes are
-// evaluated concurrently (operands.go), and long ranges in batches of series (package leaf).
+// the other node computes its part. Engine.decide chooses which nodes evaluate an expression, both for running queries and
+// for plans that are only shown (query_plan.go). If gaps leave no single replica with all samples of a shard, one replica
+// reads the others, merges their series and computes that part (peer_replica.go). Operands that need other nodes are
+// evaluated concurrently (columns_operands.go), and long ranges in batches of series (package leaf).
 //
 // # Slices
 //
-// A large range query runs in slices of time, with one slot and one timeout (sliced.go, slicesahead.go). Each slice is an
-// ordinary range query, so other nodes and regions know nothing of slices. Package slicing chooses them from an estimate
-// (slicesize.go). Their results are joined like those of the cache, under the same conditions (joinedslices.go, steps.go). The
-// result so far counts towards the limits on bytes and samples.
+// A large range query runs in slices of time, with one slot and one timeout (range_slices.go). Each slice is an
+// ordinary range query, so other nodes and regions know nothing of slices. Package slicing chooses them from an estimate.
+// Their results are joined like those of the cache, under the same conditions (range_steps.go). The result so far counts
+// towards the limits on bytes and samples.
 //
 // # Coverage
 //
@@ -64,7 +64,7 @@
 // that has outlasted the slot for small queries then starts again (execution.go).
 //
 // No loop may run for long without checking the context. promql does not check it between the steps of a range function, or while it
-// sorts by labels, so these functions do that themselves (interruptible.go).
+// sorts by labels, so these functions do that themselves (promql_interrupt.go).
 //
 // # Panics
 //
@@ -87,23 +87,10 @@
 // Package scheduler divides the slots, the queues and the memory between users, and between the readers that share one. It has separate
 // queues for rules, and lets equal range queries wait for each other, after which they use the cache.
 //
-// An operator sees what runs (running.go), what was expensive (expensive.go) and who fills the node (congestion.go), and can
-// stop it (blocked.go).
+// An operator sees what runs (Engine.Running), what was expensive (Engine.Expensive) and who fills the node (Engine.Congestion), and
+// can stop it (Engine.End, Engine.SetBlocks).
 //
-// # Files
-//
-//	The engine      engine, options, errors, metrics; apart (an engine with its own queues)
-//	A query         query, execution, finished, limited, cost, interruptible, sortbylabel; lists (parsing); active (the file that survives a crash)
-//	Its text        scan, nesting, regex, tree
-//	Queues          scheduling
-//	Memory          budget, weigh, watch
-//	Columns         columns, operands, decide, planned, pushdown, gather, computed, selected, result
-//	promql's reads  queryable, selectors, scoped, downsampled, newest, coverage
-//	The cache       cached, changes, moments, survey, steps
-//	Slices          sliced, slicesahead, slicesize, joinedslices
-//	Other nodes     serve, replica, holds; whole and counted (the cluster as one node, for other regions)
-//	Copies          copy, own, shards, pager, export
-//	Operators       running, expensive, congestion, blocked
+// # Concurrency
 //
 // All exported methods of Engine may be called concurrently.
 package querier

@@ -4,13 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"runtime"
-	"slices"
 	"sync/atomic"
 	"time"
 
-	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/promql"
 	"github.com/prometheus/prometheus/promql/parser"
 	promstorage "github.com/prometheus/prometheus/storage"
@@ -27,11 +24,8 @@ import (
 	"github.com/barograph-db/barograph/querier/narrow"
 	"github.com/barograph-db/barograph/querier/plan"
 	"github.com/barograph-db/barograph/querier/selectors"
-	"github.com/barograph-db/barograph/storage/cardinality"
 	"github.com/barograph-db/barograph/storage/coverage"
-	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/scope"
-	"github.com/barograph-db/barograph/storage/series"
 )
 
 // Engine evaluates queries over the series of all nodes.
@@ -146,16 +140,6 @@ func New(store leaf.Store, opts Options) (*Engine, error) {
 
 // cores returns how many workers may evaluate one query.
 func (e *Engine) cores() int { return cmp.Or(e.fixedCores, runtime.GOMAXPROCS(0)) }
-
-// NewParser returns a parser like that of an Engine with these features.
-func NewParser(features []string) parser.Parser {
-	opts := Options{Features: features}
-	return listParser{parser.NewParser(parser.Options{
-		EnableExperimentalFunctions: opts.has(featureFunctions),
-		EnableBinopFillModifiers:    opts.has(featureFill),
-		EnableUnquotedUTF8Names:     opts.has(featureUTF8Names),
-	})}
-}
 
 // reach returns the interface to a node. For this node, that is a direct call.
 func (e *Engine) reach(n plan.Node) (leaf.Node, error) {
@@ -416,97 +400,43 @@ func (e *Engine) checkWindow(w Window) error {
 
 func (e *Engine) subqueryStep() time.Duration { return max(e.opts.SubqueryStep(), time.Millisecond) }
 
-// ParseExpr parses an expression, and checks the limits for texts.
-func (e *Engine) ParseExpr(ctx context.Context, text string) (parser.Expr, error) {
-	return parse(ctx, e, text, e.parser.ParseExpr)
+// Apart returns an engine over the same nodes that has its own queues, so that its queries never keep those of e
+// waiting. They share memory, metrics and the list of running queries. It has no cache, and must not be closed.
+func (e *Engine) Apart() *Engine {
+	a := e.share()
+	a.queries = e.scheduler.NewQueueSet(scheduler.QueueSetOptions{MaxQueued: e.opts.MaxQueued})
+	a.lookups = e.scheduler.NewQueueSet(scheduler.QueueSetOptions{MaxQueued: e.opts.MaxQueued})
+	a.peerReads = e.scheduler.NewQueueSet(scheduler.QueueSetOptions{MaxQueued: e.opts.shortQueue})
+	return a
 }
 
-// ParseSelector parses a selector such as up{job="x"}, and checks the limits for texts.
-func (e *Engine) ParseSelector(ctx context.Context, text string) ([]*labels.Matcher, error) {
-	return parse(ctx, e, text, e.parser.ParseMetricSelector)
+// Over returns an engine that shares everything with e, queues included, but reads from other nodes. It has no cache,
+// and must not be closed.
+func (e *Engine) Over(c Cluster) *Engine {
+	o := e.share()
+	o.opts.Cluster, o.local = c, nil
+	o.view = o.opts.view()
+	o.fanout = fanout.New(fanout.Options{Reach: c.Reach, CatchUp: c.CatchUp})
+	return o
 }
 
-// textName is the name of a query's text in errors about too many bytes.
-const textName = "its text"
+// OnRestart sets a function that is called before a query that has waited for memory starts again. It must be set before the
+// first query.
+func (e *Engine) OnRestart(f func()) { e.onRestart = f }
 
-func parse[T any](ctx context.Context, e *Engine, text string, do func(string) (T, error)) (parsed T, err error) {
-	cost, err := e.scan(text)
-	if err == nil {
-		err = AccountOf(ctx).Take(cost, textName)
-	}
-	if err != nil {
-		return parsed, err
-	}
-	if parsed, err = do(text); err != nil {
-		err = &Error{Kind: BadData, Err: err}
-	}
-	return parsed, err
-}
+// OnSlice sets a function that is called before each slice of a long range query. It must be set before the first query.
+func (e *Engine) OnSlice(f func()) { e.onSlice = f }
 
-// NewMatcher creates a matcher, and checks the limits for regular expressions.
-func (e *Engine) NewMatcher(ctx context.Context, t labels.MatchType, name, value string) (*labels.Matcher, error) {
-	return e.newRegexBudget().matcher(AccountOf(ctx), t, name, value)
-}
+// Timeout returns Options.Timeout.
+func (e *Engine) Timeout() time.Duration { return e.opts.Timeout }
 
-// Queryable returns an interface to the series of all nodes for Prometheus' libraries. Until a querier is closed, what
-// it has read counts towards the limits. KindOf returns the kind of its errors.
-func (e *Engine) Queryable() promstorage.SampleAndChunkQueryable { return &queryable{engine: e} }
-
-// Exemplars returns the exemplars of series that match all matchers of at least one set.
-func (e *Engine) Exemplars(ctx context.Context, mint, maxt int64, ms ...[]*labels.Matcher) ([]frame.ExemplarSeries, error) {
-	if s := scope.Of(ctx); s != nil {
-		ms = slices.Clone(ms)
-		for i := range ms {
-			ms[i] = s.Restrict(ms[i])
-		}
+func (e *Engine) share() *Engine {
+	return &Engine{
+		opts: e.opts, promql: e.promql, parser: e.parser, view: e.view, fanout: e.fanout, local: e.local, helpers: e.helpers,
+		scheduler: e.scheduler, memory: e.memory, queries: e.queries, lookups: e.lookups, peerReads: e.peerReads, peerMerges: e.peerMerges,
+		watch: e.watch, running: e.running, metrics: e.metrics,
+		forks: e.forks, own: e.own, pager: e.pager, sliceSizes: e.sliceSizes, expensive: e.expensive, blocks: e.blocks,
+		narrowsJoins: e.narrowsJoins,
+		active:       &activeFile{suspects: e.active.suspects}, // The slots of the file are for the queue of the first engine.
 	}
-	found, err := e.fanout.Exemplars(ctx, plan.Make(plan.Query{Mint: mint, Maxt: maxt}, e.view()), ms...)
-	if err != nil {
-		return nil, e.storageError(fmt.Errorf("select exemplars: %w", err))
-	}
-	const exemplarBytes = 64
-	bytes := int64(0)
-	for _, s := range found { // The store has so few exemplars that it is enough to count them now.
-		bytes += seriesBytes + 2*int64(len(s.Labels))
-		for _, x := range s.Exemplars {
-			bytes += exemplarBytes + int64(len(x.Labels))
-		}
-	}
-	return found, AccountOf(ctx).Take(bytes, "exemplars")
-}
-
-// Counted selects the series to count.
-type Counted struct {
-	// Ranking is how many entries each ranking has.
-	Ranking int
-	// Matchers select series; nil selects all.
-	Matchers []*labels.Matcher
-	// Mint and Maxt, in milliseconds, limit the count to series with samples in that time. If both are zero, the series
-	// in memory are counted.
-	Mint, Maxt int64
-}
-
-// Cardinality counts the series, labels and values of all nodes.
-func (e *Engine) Cardinality(ctx context.Context, c Counted) (*cardinality.Counts, error) {
-	account := AccountOf(ctx)
-	c.Matchers = scope.Of(ctx).Restrict(c.Matchers)
-	if c.Mint == 0 && c.Maxt == 0 {
-		c.Mint = e.opts.Clock.Now().UnixMilli()
-		c.Maxt = c.Mint
-	}
-	q := plan.Query{Matchers: c.Matchers, Mint: c.Mint, Maxt: c.Maxt}
-	found, err := e.fanout.Cardinality(ctx, plan.Make(q, e.view()), series.Selector{
-		Mint: c.Mint, Maxt: c.Maxt, Matchers: c.Matchers, Limit: c.Ranking,
-		Take: func(n int64) error { return account.Take(n, "the numbers of series") },
-	})
-	return found, e.storageError(err)
-}
-
-// Metadata returns the metadata of all metric families, or of those that have series in the context's scope.
-func (e *Engine) Metadata(ctx context.Context) ([]frame.Metadata, error) {
-	found, err := e.fanout.Metadata(ctx, e.view())
-	if err == nil && scope.Of(ctx) != nil {
-		return e.metadataInScope(ctx, found)
-	}
-	return found, e.storageError(err)
 }

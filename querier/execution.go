@@ -8,6 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prometheus/prometheus/util/stats"
+
+	"github.com/barograph-db/barograph/querier/deltas"
 	"github.com/barograph-db/barograph/querier/internal/scheduler"
 	"github.com/barograph-db/barograph/querier/leaf/wire"
 	"github.com/barograph-db/barograph/storage/base/panics"
@@ -174,3 +177,89 @@ func (x *execution) firstRead() bool {
 // engineTimeoutMargin keeps the timeout of Prometheus' engine from ending a query before the query's own context does, in
 // which case nothing would notice that the result is incomplete.
 const engineTimeoutMargin = time.Minute
+
+// Finished is a query that has ended, for Options.OnQuery.
+type Finished struct {
+	Asker
+	Query string
+	// Start and End are equal for an instant query, and its Step is 0.
+	Start, End time.Time
+	Step       time.Duration
+	// Took includes the time in the queue.
+	Took time.Duration
+	Cost Cost
+	// Stats is nil if the query has failed. It is only valid during the call.
+	Stats *stats.Statistics
+	// Err has the details that Conceal withholds from users with a scope.
+	Err error
+}
+
+// finish counts and reports a query that has ended.
+func (e *Engine) finish(ctx context.Context, k queryKind, j *job, res *Result, err error) {
+	about, now := j.subject.Load(), time.Now()
+	f := Finished{
+		Asker: j.asker, Query: about.text, Start: about.start, End: about.end, Step: about.step,
+		Took: now.Sub(j.began), Cost: j.meter.cost(), Err: err,
+	}
+	if err == nil {
+		res.Warnings = deltas.MergeRangeInfos(res.Warnings)
+		f.Stats = res.Stats
+	}
+
+	e.metrics.observe(k, err, f.Took)
+	e.expensive.record(UserName(j.user), &f, now)
+	e.scheduler.CountQuery(j.execution.memory.Consumer, f.Took, f.Cost.Evaluated)
+	if e.opts.OnQuery != nil {
+		e.opts.OnQuery(ctx, f)
+	}
+}
+
+// Cost is what a query has used in all its attempts, whether or not it has succeeded.
+type Cost struct {
+	// Evaluated is the time for which it has held a slot.
+	Evaluated time.Duration
+	// Samples have been read, also by other nodes as far as they have reported them.
+	Samples int64
+	// PeakBytes is the most memory that it has held on this node.
+	PeakBytes int64
+}
+
+// meter measures a Cost. It is safe for concurrent use.
+type meter struct {
+	samples, peakBytes atomic.Int64
+
+	mu struct {
+		sync.Mutex
+		evaluated time.Duration
+		entered   time.Time // zero without a slot
+	}
+}
+
+func (m *meter) enterSlot() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.mu.entered = time.Now()
+}
+
+func (m *meter) leaveSlot() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.mu.evaluated += time.Since(m.mu.entered)
+	m.mu.entered = time.Time{}
+}
+
+func (m *meter) observeBytes(held int64) {
+	for peak := m.peakBytes.Load(); held > peak && !m.peakBytes.CompareAndSwap(peak, held); {
+		peak = m.peakBytes.Load()
+	}
+}
+
+func (m *meter) cost() Cost {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	c := Cost{Evaluated: m.mu.evaluated, Samples: m.samples.Load(), PeakBytes: m.peakBytes.Load()}
+	if !m.mu.entered.IsZero() {
+		c.Evaluated += time.Since(m.mu.entered)
+	}
+	return c
+}
