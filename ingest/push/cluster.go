@@ -54,6 +54,11 @@ func (c *Cluster) Configure(opts *Options) {
 	opts.Lists = c.lists
 	opts.clusterMaxBytes, opts.catchUp, opts.replace = lists.RaisedMaxBytes, c.lists.catchUp, c.lists.replace
 	opts.Mine, opts.Confirm, opts.otherParts = c.sharing.OwnsGroup, c.sharing.Fence().Confirm, c.otherGroups
+
+	// A job that this node lacks may still scrape the push port from another node.
+	if isGoneHere := opts.JobIsGone; isGoneHere != nil {
+		opts.JobIsGone = func() bool { return c.sharing.HasAllJobs() && isGoneHere() }
+	}
 }
 
 // Lists returns the replicated lists of series.

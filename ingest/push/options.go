@@ -46,7 +46,8 @@ type Options struct {
 	// Confirm is called before groups are repeated or ended. It reports whether they were still this node's at the time of
 	// the call, and whether another node may have changed them since the last call. Nil: nobody else changes them.
 	Confirm func(context.Context) (ok, reload bool)
-	// JobIsGone is PortTarget.JobIsGone. Without it, loaded groups in a cluster keep their target labels until there is another target.
+	// JobIsGone is PortTarget.JobIsGone, which Cluster.Configure extends to all nodes. Without it, loaded groups in a cluster keep their
+	// target labels until there is another target.
 	JobIsGone func() bool
 	// Paused reports whether stored values are being corrected, during which no group is repeated or ended. Groups and lists
 	// are reloaded when the revision has changed. It may be nil.

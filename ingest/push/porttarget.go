@@ -103,8 +103,8 @@ func (p *PortTarget) Scraped(t *job.Target) {
 	p.wake()
 }
 
-// JobIsGone reports whether the configuration lacks the job of the saved target, or has no jobs at all. Unlike a target that is
-// missing, that does not depend on service discovery. It may be called only after SetJobs.
+// JobIsGone reports whether this node's configuration lacks the job of the saved target, or has no jobs at all. Unlike a target that
+// is missing, that does not depend on service discovery. It may be called only after SetJobs.
 func (p *PortTarget) JobIsGone() bool {
 	p.mu.Lock()
 	jobs := p.mu.jobs

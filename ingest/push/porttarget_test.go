@@ -12,9 +12,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cluster/peers/peerstest"
+	"github.com/barograph-db/barograph/cluster/placement"
 	. "github.com/barograph-db/barograph/ingest/push"
 	"github.com/barograph-db/barograph/ingest/push/grouping"
 	"github.com/barograph-db/barograph/ingest/scrape/job"
+	"github.com/barograph-db/barograph/ingest/share"
+	"github.com/barograph-db/barograph/ingest/share/lists"
 )
 
 // portNode is the PortTarget of one node. All nodes of a test share the lists of its world.
@@ -132,6 +136,73 @@ func TestJobIsRemovedDuringARestart(t *testing.T) {
 				})
 			})
 		}
+	}
+}
+
+// fixedJobs is a scraper that has applied a configuration with these jobs, unless it is nil.
+type fixedJobs []share.Job
+
+func (f fixedJobs) Jobs() []share.Job        { return f }
+func (fixedJobs) Discover(func(string) bool) {}
+
+// The owner of an idle group lacks the job of the push port. The group loses its labels only if the other nodes lack it too.
+func TestJobIsGoneOnlyIfNoNodeHasIt(t *testing.T) {
+	const kept, lost = `rows{env="prod"}`, "rows"
+	prod, unrelated := gatewayTarget(t, "gateway", "prod"), gatewayTarget(t, "other", "test")
+	none, onlyUnrelated := fixedJobs{}, fixedJobs{{Name: "other"}}
+	for name, c := range map[string]struct {
+		own, others fixedJobs
+		areDown     bool
+		want        string
+	}{
+		"only the owner has no jobs":    {own: none, others: fixedJobs{{Name: "gateway"}}, want: kept},
+		"only the owner lacks that job": {own: onlyUnrelated, others: fixedJobs{{Name: "gateway"}, {Name: "other"}}, want: kept},
+		"the others are starting":       {own: none, want: kept},
+		"the others are down":           {own: none, others: none, areDown: true, want: kept},
+		"no node has jobs":              {own: none, others: none, want: lost},
+		"all nodes have another job":    {own: onlyUnrelated, others: onlyUnrelated, want: lost},
+		"only the owner has any job":    {own: onlyUnrelated, others: none, want: lost},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, Settings{Interval: 10 * time.Second}, func(w *world) {
+				scraper := w.portNode(prod.Config)
+				scraper.Scraped(prod)
+				w.after(2 * TargetInterval)
+				scraper.stop()
+				w.See(prod)
+				require.Equal(t, 200, w.push("PUT", importGroup, "rows 10\n"))
+
+				// The other nodes publish their jobs first.
+				all, state := peerstest.New(&placement.Placement{Nodes: peerstest.Members(3)}), lists.NewState()
+				start := func(jobs fixedJobs) (*peerstest.Node, *share.Sharing) {
+					node := all.Add()
+					sharing, err := share.NewSharing(share.Options{Peers: node, Lists: state, MaxScrapers: func() int { return 0 }})
+					require.NoError(t, err)
+					sharing.Scrape(jobs)
+					sharing.Update()
+					return node, sharing
+				}
+				for range 2 {
+					other, _ := start(c.others)
+					other.SetDown(c.areDown)
+				}
+				node, sharing := start(c.own)
+
+				restarted := w.portNode()
+				restarted.stop()
+				if len(c.own) > 0 {
+					restarted.SetJobs([]*job.Config{unrelated.Config}, nil)
+				}
+				clustered := Options{JobIsGone: restarted.JobIsGone}
+				NewCluster(node, sharing, state, func() bool { return false }).Configure(&clustered)
+				w.options.JobIsGone = clustered.JobIsGone
+				w.join(&ownership{})
+				w.See(restarted.seen)
+
+				w.after(time.Minute)
+				require.Equal(t, []string{c.want}, w.current())
+			})
+		})
 	}
 }
 

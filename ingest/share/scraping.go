@@ -49,6 +49,8 @@ type scraping struct {
 	drifted chan placement.NodeID // unbuffered: one node at a time is asked for its jobs
 	// loopback has the names of the jobs for which the node has logged that it alone scrapes a localhost target.
 	loopback sync.Map
+	// hasAllJobs is the result of HasAllJobs.
+	hasAllJobs atomic.Bool
 
 	// The remaining fields are guarded by Sharing.mu.
 	scraper   Scraper         // nil until the node scrapes targets
@@ -87,6 +89,30 @@ func (s *Sharing) OwnsTarget(target *job.Target) bool {
 
 // Drift returns the latest difference that was found and may still exist, or nil.
 func (s *Sharing) Drift() *Drift { return s.scraping.drift.Load() }
+
+// HasAllJobs reports whether no other node had a scrape job that this one lacks, at the last update. It is false if that is unknown:
+// while a node is down or starting, or has jobs that differ from those of this node in any way.
+func (s *Sharing) HasAllJobs() bool { return s.scraping.hasAllJobs.Load() }
+
+// hasAllJobs computes HasAllJobs from the statuses of the living nodes, including this one.
+func (s *Sharing) hasAllJobs(statuses map[placement.NodeID]NodeState) bool {
+	p := s.peers.Placement()
+	if p == nil {
+		return false
+	}
+
+	// The digest of a node that has published none is 0, which differs from that of an empty configuration.
+	self := s.peers.Self()
+	noJobs, _ := Digest(nil)
+	for _, n := range p.Nodes {
+		jobs := statuses[n.ID].Jobs
+		addsNone := jobs == noJobs || jobs != 0 && jobs == statuses[self].Jobs
+		if n.ID != self && !addsNone {
+			return false
+		}
+	}
+	return true
+}
 
 // describeJobsLocked sets the fields of this node's Word that are about targets.
 func (s *Sharing) describeJobsLocked(own *NodeState, now time.Time) {

@@ -169,6 +169,7 @@ func (s *Sharing) reconcile(now time.Time) (change *notification) {
 	}
 	s.groups.Store(shares)
 	s.majority.Store(s.peers.IsMajority(s.peers.Alive))
+	s.scraping.hasAllJobs.Store(s.hasAllJobs(statuses))
 	s.metrics.push.Set(float64(len(keepers)))
 	if hasJobs { // A node that shuts down keeps its share to the end.
 		s.shareTargetsLocked(nodes, statuses, now) // Last, since it modifies statuses.
