@@ -28,7 +28,7 @@ func (g *Group) CanStageMore() bool {
 
 // Stage gives a push that was read its timestamp, after those of the other staged pushes.
 func (g *Group) Stage(p *Push, now int64, every Schedule) {
-	p.provisional = !p.refused && (p.covers != nil || g.state == Open && len(g.members) == 0)
+	p.provisional = !p.isRefused() && (p.covers != nil || g.state == Open && len(g.members) == 0)
 	if p.covers != nil {
 		g.replaceMembers(p)
 	}
@@ -40,7 +40,7 @@ func (g *Group) Stage(p *Push, now int64, every Schedule) {
 			}
 		}
 	}
-	if g.state != Packed && !p.refused {
+	if g.state != Packed && !p.isRefused() {
 		p.replaced = g.findReplaced(p.shape)
 	}
 
@@ -53,7 +53,7 @@ func (g *Group) Stage(p *Push, now int64, every Schedule) {
 		p.t = g.withMethod(p.t, p.Replaces, every)
 	}
 	switch {
-	case p.refused:
+	case p.isRefused():
 		p.pushed, p.failed, p.refusal.t = pushed, p.t, p.t
 	case p.Imported != nil:
 		p.pushed, p.failed = p.Imported.Pushed, max(failed, p.Imported.Failed)
@@ -75,7 +75,7 @@ func (g *Group) Stage(p *Push, now int64, every Schedule) {
 func (g *Group) Claim() {
 	g.register()
 	for _, p := range g.staged {
-		if !p.refused {
+		if !p.isRefused() {
 			p.claimed = g.opts.Overlaps.claim(g, p.shape.members, p.t)
 		}
 	}
@@ -143,7 +143,7 @@ func (g *Group) Commit(every Schedule) {
 	if holdsChanged { // Series that had an end may be back.
 		g.register()
 		for _, p := range g.staged {
-			if p.Outcome == Stored && !p.refused {
+			if p.Outcome == Stored && !p.isRefused() {
 				g.opts.Overlaps.claim(g, p.shape.members, p.t)
 			}
 		}
@@ -165,7 +165,7 @@ func (g *Group) apply(p *Push, every Schedule) {
 	}
 	s.metadata = nil
 
-	if !p.refused {
+	if !p.isRefused() {
 		g.noteReturns(p, every)
 	}
 	g.setValues(p)
@@ -187,7 +187,7 @@ func (g *Group) apply(p *Push, every Schedule) {
 	if g.state == Packed || len(g.continuing) == len(s.families) {
 		g.whole = p.t
 	}
-	if !p.refused {
+	if !p.isRefused() {
 		g.countAlike(s)
 		g.posted = !s.replaces || g.posted && g.takesTurns()
 	}
@@ -251,7 +251,7 @@ func (g *Group) takeBack(p *Push) {
 		// The group has no values to lose. It keeps these members, so that it can be packed with their pattern.
 		g.setValues(p)
 		g.outdated, g.acked = true, 0
-	} else if p.Outcome == Unconfirmed && !p.refused {
+	} else if p.Outcome == Unconfirmed && !p.isRefused() {
 		g.keepUnconfirmed(p)
 	}
 }

@@ -38,8 +38,8 @@ type Push struct {
 	joining int // members of the shape that the group lacks
 	// replaced are the members that end with it, since its process has left them out.
 	replaced []*member
-	refused  bool // only the time of the failure is stored
-	refusal  *Refusal
+	// refusal is set if only the time of the failure is stored.
+	refusal *Refusal
 	// provisional is set if the push replaces everything in a group that has no valid values.
 	provisional bool
 	covers      *coverage
@@ -94,6 +94,8 @@ func (p *Push) Release() {
 		pushes.Put(p)
 	}
 }
+
+func (p *Push) isRefused() bool { return p.refusal != nil }
 
 // Scan finds the pattern and the values of the body, if it has a pattern. It needs no group.
 func (p *Push) Scan(h *ingest.Hasher, v *View) error {

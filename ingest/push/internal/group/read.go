@@ -236,7 +236,7 @@ func (g *Group) Refuse(p *Push, reason string) error {
 	}
 	b.shape.setFamilies(nil)
 
-	p.shape, p.joining, p.refused, p.Imported = b.shape, b.shape.joining(), true, nil
+	p.shape, p.joining, p.Imported = b.shape, b.shape.joining(), nil
 	p.refusal = &Refusal{Reason: strings.Clone(excerpt.Head(reason, maxReasonBytes, "…")), Scope: g.Scope()}
 	return nil
 }

@@ -30,7 +30,10 @@ func TestReusedPush(t *testing.T) {
 
 			// This is what later steps leave in it.
 			p.column = append(p.column, p.values...)
-			p.Outcome, p.NeedsList, p.refused = Stored, true, err != nil
+			p.Outcome, p.NeedsList = Stored, true
+			if err != nil {
+				p.refusal = &Refusal{Reason: err.Error()}
+			}
 			return []any{received, p.pattern, reuse.Text(p.column), p.Rejected, err}
 		}
 	})
