@@ -39,6 +39,31 @@ func (g *Gateway) Overlaps() (n int, example string) {
 // series would otherwise alternate between their values. group.Overlaps does that for the groups of this node. Series that
 // relabeling has merged get the newest value instead.
 func (g *Gateway) settleContests(ctx context.Context, e *entry) error {
+	contests := g.remoteContests(e)
+
+	merged, mergedSeries := g.merged(), map[series.Fingerprint]bool{}
+	pushed := map[grouping.Group]int64{}
+	for other, contest := range contests {
+		if merged != nil && (merged.Merges(e.Key) || merged.Merges(other)) {
+			for _, fp := range contest.Series {
+				mergedSeries[fp] = true
+			}
+			continue
+		}
+
+		var err error
+		if pushed[other], err = g.lastPush(ctx, other); err != nil {
+			return fmt.Errorf("read the time of the last push to %s: %w", other, err)
+		}
+	}
+
+	e.Settle(contests, pushed)
+	g.reportContests(e, contests)
+	return g.takeOver(ctx, e, mergedSeries)
+}
+
+// remoteContests returns the series that a loaded group shares with each group of another node.
+func (g *Gateway) remoteContests(e *entry) map[grouping.Group]group.Contest {
 	switch rivals := grouping.NewRivals(g.opts.Lists, e.Key); {
 	case rivals == nil:
 		e.contests, e.contestsRevision = nil, 0
@@ -56,40 +81,26 @@ func (g *Gateway) settleContests(ctx context.Context, e *entry) error {
 	if twins := g.twins(e.Key); twins != nil {
 		e.AddTwins(remote, twins)
 	}
-
-	var example string
-	merged, pushed := g.merged(), map[grouping.Group]int64{}
-	all, mergedSeries := map[series.Fingerprint]bool{}, map[series.Fingerprint]bool{}
-	for other, contest := range remote {
-		isMerged := merged != nil && (merged.Merges(e.Key) || merged.Merges(other))
-		for _, fp := range contest.Series {
-			all[fp] = true
-			if isMerged {
-				mergedSeries[fp] = true
-			}
-		}
-		example = max(example, group.DescribeOverlap(contest.Example.String(), e.Key, other))
-		if isMerged {
-			continue
-		}
-
-		var err error
-		if pushed[other], err = g.lastPush(ctx, other); err != nil {
-			return fmt.Errorf("read the time of the last push to %s: %w", other, err)
-		}
-	}
-	e.Settle(remote, pushed)
-	g.reportContests(e, contestReport{series: len(all), example: example})
-	return g.takeOver(ctx, e, mergedSeries)
+	return remote
 }
 
-func (g *Gateway) reportContests(e *entry, report contestReport) {
+// reportContests records the contests of a group for Overlaps.
+func (g *Gateway) reportContests(e *entry, contests map[grouping.Group]group.Contest) {
+	var example string
+	all := map[series.Fingerprint]bool{}
+	for other, contest := range contests {
+		for _, fp := range contest.Series {
+			all[fp] = true
+		}
+		example = max(example, group.DescribeOverlap(contest.Example.String(), e.Key, other))
+	}
+
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if report.series == 0 {
+	if len(all) == 0 {
 		delete(g.mu.contested, e)
 	} else {
-		g.mu.contested[e] = report
+		g.mu.contested[e] = contestReport{series: len(all), example: example}
 	}
 }
 
