@@ -88,7 +88,8 @@ func (g *Gateway) Set(s Settings) error {
 	return nil
 }
 
-// See has all that was pushed, and is going to be, stored as a job would store it that scrapes the push port as this target; nil is no such job.
+// See sets the target as which a job scrapes the push port; nil means that no job does. All groups, including those that were pushed
+// earlier, are then stored with that target's labels and its job's settings.
 func (g *Gateway) See(t *job.Target) {
 	g.changeView(func(old *group.View) *group.View { return group.NewView(t).With(old.Rules()) })
 }

@@ -9,9 +9,10 @@ import (
 	dto "github.com/prometheus/client_model/go"
 )
 
-// outline is what one look at a text says of it. Client libraries write one family after the other, most of them counters and gauges, and nothing
-// can be wrong with those beyond what the outline sees and the reader has read. The libraries of a Pushgateway take some fifty times as long to
-// say so. What is left for them are summaries and histograms, and all texts that are written in any other way.
+// outline is the result of a single pass over a pushed body: the kinds of its simple families, and the part that needs a full check.
+// Client libraries write one family after the other, and most are counters and gauges. This pass and the parser find every error that
+// those can have, about fifty times as fast as the libraries that a Pushgateway uses. These libraries only check summaries and
+// histograms, and bodies that are laid out in any other way.
 //
 //	# HELP a …⏎# TYPE a gauge⏎a{b="1"} 5⏎      kinds: a
 //	# TYPE s summary⏎s_sum 5⏎s_count 2⏎        rest, for check
