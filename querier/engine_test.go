@@ -16,9 +16,11 @@ import (
 	promstorage "github.com/prometheus/prometheus/storage"
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/querier/explain"
 	"github.com/barograph-db/barograph/querier/fanout"
 	"github.com/barograph-db/barograph/querier/leaf"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
 
 func TestInstantAndRange(t *testing.T) {
@@ -28,7 +30,7 @@ func TestInstantAndRange(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, 60.0, vectorOf(t, r)[0].F)
 	require.EqualValues(t, 3, r.Stats.Samples.TotalSamples)
-	require.Positive(t, e.memory.used.Load())
+	require.Positive(t, e.memory.Used())
 	r.Close()
 
 	r, err = e.Range(context.Background(), "sum(rate(up[1m]))", Window{unix(300), unix(600), time.Minute}, QueryOptions{})
@@ -179,7 +181,7 @@ func TestLimitsWhileRunning(t *testing.T) {
 	})
 }
 
-func TestGate(t *testing.T) {
+func TestQueue(t *testing.T) {
 	entered, leave := make(chan struct{}), make(chan struct{})
 	store := &fakeStore{series: 1, samples: 10, onSelect: func(context.Context, series.Selector) error {
 		entered <- struct{}{}
@@ -200,7 +202,7 @@ func TestGate(t *testing.T) {
 		wg.Go(func() { errs[i] = ask(QueryOptions{}) })
 	}
 	<-entered
-	require.Eventually(t, func() bool { return e.gate.queued() == 1 }, time.Minute, time.Millisecond)
+	require.Eventually(t, func() bool { return e.queries.Queued() == 1 }, time.Minute, time.Millisecond)
 	requireLimit(t, ask(QueryOptions{}), TooMany, limitQueued)
 	leave <- struct{}{}
 	<-entered
@@ -273,9 +275,9 @@ func TestQueryable(t *testing.T) {
 	names, _, err := q.LabelNames(ctx, nil)
 	require.NoError(t, err)
 	require.Equal(t, []string{"__name__", "i"}, names)
-	require.Positive(t, e.memory.used.Load())
+	require.Positive(t, e.memory.Used())
 	require.NoError(t, q.Close())
-	require.Zero(t, e.memory.used.Load())
+	require.Zero(t, e.memory.Used())
 
 	cq, err := e.Queryable().ChunkQuerier(0, 1_000_000)
 	require.NoError(t, err)
@@ -294,4 +296,36 @@ func TestQueryable(t *testing.T) {
 	require.False(t, set.Next())
 	requireLimit(t, set.Err(), Execution, limitSeries)
 	require.NoError(t, q.Close())
+}
+
+// TestExplainTimes checks the reported time that a query waited for its turn, and where it spent the rest.
+func TestExplainTimes(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		store := &fakeStore{series: 3, samples: 4, onSelect: func(context.Context, series.Selector) error {
+			time.Sleep(time.Second)
+			return nil
+		}}
+		e := newTestEngine(t, store, Options{MaxConcurrency: 1})
+		var both sync.WaitGroup
+		for _, waited := range []time.Duration{0, time.Second} {
+			both.Go(func() {
+				time.Sleep(waited / 2)
+				r, err := e.Instant(context.Background(), "up", unix(60), QueryOptions{Explain: true})
+				if err != nil {
+					t.Error(err)
+					return
+				}
+				defer r.Close()
+				x := r.Explanation
+				require.Equal(t, explain.Seconds(waited/2), x.Waited)
+				require.Equal(t, explain.Seconds(waited/2+time.Second), x.Took)
+				require.Equal(t, explain.Seconds(time.Second), x.Tree.Took)
+				ask := x.Reads[0].Parts[0].Asks[0]
+				require.Equal(t, explain.Seconds(time.Second), ask.First)
+				require.Equal(t, explain.Seconds(time.Second), ask.Worked)
+				require.Equal(t, ask.Work, x.Nodes[0].Work)
+			})
+		}
+		both.Wait()
+	})
 }

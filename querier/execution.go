@@ -8,6 +8,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prometheus/prometheus/util/stats"
+
+	"github.com/barograph-db/barograph/querier/deltas"
+	"github.com/barograph-db/barograph/querier/internal/scheduler"
 	"github.com/barograph-db/barograph/querier/leaf/wire"
 	"github.com/barograph-db/barograph/storage/base/panics"
 	"github.com/barograph-db/barograph/storage/coverage"
@@ -15,15 +19,11 @@ import (
 
 // execution is one call of Instant or Range, with all its attempts. The accounts that are opened with its context belong to it.
 type execution struct {
-	job      job
-	pool     *pool
-	consumer *consumer
-	// held is the sum of its accounts.
-	held atomic.Int64
-	// claim is how many bytes the queries behind it in the waitlist must leave for it.
-	claim atomic.Int64
-	// waiter is nil until it joins the waitlist, whose lock guards it.
-	waiter *waiter
+	job job
+	// scheduler is that of its node.
+	scheduler *scheduler.Scheduler
+	// memory has the sum of its accounts, and its place on the waitlist.
+	memory scheduler.Query
 
 	// counted is set once Options.OnRead has been called.
 	counted atomic.Bool
@@ -35,16 +35,16 @@ type execution struct {
 
 	// These fields belong to the goroutine that runs the query.
 	attempts  int
-	isLarge   bool    // It has outlasted the slot for small queries.
-	interrupt func()  // ends the attempt; nil if it may not use that slot
-	flight    *flight // that it leads, or nil
+	isLarge   bool              // It has outlasted the slot for small queries.
+	interrupt func()            // ends the attempt; nil if it may not use that slot
+	flight    *scheduler.Flight // that it leads, or nil
 }
 
 type executionKey struct{}
 
 // executionOf returns the execution on this node to which a context belongs, or nil.
 func (e *Engine) executionOf(ctx context.Context) *execution {
-	if x, ok := ctx.Value(executionKey{}).(*execution); ok && x.pool == e.memory {
+	if x, ok := ctx.Value(executionKey{}).(*execution); ok && x.scheduler == e.scheduler {
 		return x
 	}
 	return nil
@@ -70,10 +70,11 @@ type attempt func(context.Context) (*Result, error)
 
 // execute runs a query, and lists it until its result is closed.
 func (e *Engine) execute(ctx context.Context, kind queryKind, about *subject, opts QueryOptions, try attempt) (*Result, error) {
-	x := &execution{pool: e.memory, consumer: e.metrics.consumers.of(ctx)}
+	x := &execution{scheduler: e.scheduler}
 	x.job.began, x.job.execution, x.job.request = time.Now(), x, AccountOf(ctx)
 	x.job.subject.Store(about)
 	listed := e.running.enter(context.WithValue(ctx, executionKey{}, x), &x.job)
+	x.memory.Consumer, x.memory.Number = e.scheduler.ConsumerOf(ctx), x.job.number
 	defer func() {
 		if !x.job.sending.Load() {
 			x.closeAccounts()
@@ -109,8 +110,8 @@ func (e *Engine) runAttempts(ctx context.Context, x *execution, opts QueryOption
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	defer e.memory.waitlist.leave(x)
-	defer func() { e.endFlight(x, ctx.Err() != nil) }()
+	defer e.memory.LeaveWaitlist(&x.memory)
+	defer func() { x.endFlight(ctx.Err() != nil) }()
 
 	need := int64(0)
 	for {
@@ -164,7 +165,7 @@ func (e *Engine) shortOfMemory(ctx context.Context, x *execution, shortage error
 		return e.explain(because(ctx, ctx.Err()))
 	}
 	// Even if the time is up, the limit is the more useful error.
-	e.memory.countRejection(x.consumer)
+	e.countShortage(x.memory.Consumer)
 	return shortage
 }
 
@@ -176,3 +177,89 @@ func (x *execution) firstRead() bool {
 // engineTimeoutMargin keeps the timeout of Prometheus' engine from ending a query before the query's own context does, in
 // which case nothing would notice that the result is incomplete.
 const engineTimeoutMargin = time.Minute
+
+// Finished is a query that has ended, for Options.OnQuery.
+type Finished struct {
+	Asker
+	Query string
+	// Start and End are equal for an instant query, and its Step is 0.
+	Start, End time.Time
+	Step       time.Duration
+	// Took includes the time in the queue.
+	Took time.Duration
+	Cost Cost
+	// Stats is nil if the query has failed. It is only valid during the call.
+	Stats *stats.Statistics
+	// Err has the details that Conceal withholds from users with a scope.
+	Err error
+}
+
+// finish counts and reports a query that has ended.
+func (e *Engine) finish(ctx context.Context, k queryKind, j *job, res *Result, err error) {
+	about, now := j.subject.Load(), time.Now()
+	f := Finished{
+		Asker: j.asker, Query: about.text, Start: about.start, End: about.end, Step: about.step,
+		Took: now.Sub(j.began), Cost: j.meter.cost(), Err: err,
+	}
+	if err == nil {
+		res.Warnings = deltas.MergeRangeInfos(res.Warnings)
+		f.Stats = res.Stats
+	}
+
+	e.metrics.observe(k, err, f.Took)
+	e.expensive.record(UserName(j.user), &f, now)
+	e.scheduler.CountQuery(j.execution.memory.Consumer, f.Took, f.Cost.Evaluated)
+	if e.opts.OnQuery != nil {
+		e.opts.OnQuery(ctx, f)
+	}
+}
+
+// Cost is what a query has used in all its attempts, whether or not it has succeeded.
+type Cost struct {
+	// Evaluated is the time for which it has held a slot.
+	Evaluated time.Duration
+	// Samples have been read, also by other nodes as far as they have reported them.
+	Samples int64
+	// PeakBytes is the most memory that it has held on this node.
+	PeakBytes int64
+}
+
+// meter measures a Cost. It is safe for concurrent use.
+type meter struct {
+	samples, peakBytes atomic.Int64
+
+	mu struct {
+		sync.Mutex
+		evaluated time.Duration
+		entered   time.Time // zero without a slot
+	}
+}
+
+func (m *meter) enterSlot() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.mu.entered = time.Now()
+}
+
+func (m *meter) leaveSlot() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.mu.evaluated += time.Since(m.mu.entered)
+	m.mu.entered = time.Time{}
+}
+
+func (m *meter) observeBytes(held int64) {
+	for peak := m.peakBytes.Load(); held > peak && !m.peakBytes.CompareAndSwap(peak, held); {
+		peak = m.peakBytes.Load()
+	}
+}
+
+func (m *meter) cost() Cost {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	c := Cost{Evaluated: m.mu.evaluated, Samples: m.samples.Load(), PeakBytes: m.peakBytes.Load()}
+	if !m.mu.entered.IsZero() {
+		c.Evaluated += time.Since(m.mu.entered)
+	}
+	return c
+}
