@@ -14,7 +14,7 @@ import { endSilence, type Firing, lastFailures, lastToEnd, mayChange, refreshInt
 import { equalities, showMatchers } from './matchers'
 import { History, type Known, mutingBadge, SilencesFailure, When } from './parts'
 
-/** Story shows one alert: what mutes it, who is notified, and what was sent. */
+/** Story shows one alert: its silences and inhibitors, its receivers, and the notifications sent. */
 export function Story({ id, firing }: { id: string; firing: Known }) {
   const history = useAsk<Sent[]>('api/v2/history', { alert: id }, refreshInterval)
   const alert = firing.alerts.last?.find((a) => a.id === id)

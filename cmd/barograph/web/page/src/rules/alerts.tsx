@@ -194,7 +194,7 @@ function alertRow({ state, name, rule, group, severity, labels, alert, since, no
         {notified && (
           <a
             href={hrefTo('notifications', { alert: notified.id })}
-            title="Show who is notified, or acknowledge or silence it"
+            title="Show this alert's notifications, or acknowledge or silence it"
             class="rules-link"
           >
             Notifications
