@@ -7,9 +7,11 @@ import (
 	"path/filepath"
 	"reflect"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cmd/barograph/config"
@@ -46,11 +48,16 @@ var (
 	noAnchor    = regexp.MustCompile(`[^\p{L}\p{N} _-]`)
 )
 
-// anchors returns the anchors that GitHub gives to the headings of a page, and those that the page sets itself.
+// anchorOf returns the anchor that GitHub gives to a heading.
+func anchorOf(title string) string {
+	return strings.ReplaceAll(noAnchor.ReplaceAllString(strings.ToLower(title), ""), " ", "-")
+}
+
+// anchors returns the anchors of the headings of a page, and those that the page sets itself.
 func anchors(text string) map[string]bool {
 	all := map[string]bool{}
 	for _, m := range heading.FindAllStringSubmatch(fencedBlock.ReplaceAllString(text, ""), -1) {
-		all[strings.ReplaceAll(noAnchor.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-")] = true
+		all[anchorOf(m[1])] = true
 	}
 	for _, m := range ownAnchor.FindAllStringSubmatch(text, -1) {
 		all[m[1]] = true
@@ -83,13 +90,18 @@ func TestDocsOfLinks(t *testing.T) {
 	require.Greater(t, links, 100)
 }
 
-// The index has a link to each page of the manual.
+// The index has a link to each page of the manual, and is the only page that is not in a folder.
 func TestDocsOfIndex(t *testing.T) {
 	testenv.NoRace(t)
 	pages := manual(t)
 	for path := range pages {
 		page, inDocs := strings.CutPrefix(path, "docs/")
-		if inDocs && page != "README.md" && !strings.HasPrefix(page, "internals/formats/") && !strings.HasPrefix(page, "internals/decisions/") {
+		if !inDocs || page == "README.md" {
+			continue
+		}
+
+		require.Contains(t, page, "/", "%s belongs in one of the folders of the manual", path)
+		if !strings.HasPrefix(page, "internals/formats/") && !strings.HasPrefix(page, "internals/decisions/") {
 			require.True(t, strings.Contains(pages["docs/README.md"], "]("+page+")"), "docs/README.md lacks %s", page)
 		}
 	}
@@ -113,6 +125,14 @@ func TestDocsOfErrorIDs(t *testing.T) {
 // source returns all Go code except for tests, by path.
 func source(t *testing.T) map[string]string {
 	t.Helper()
+	return repositoryFiles(t, func(path string) bool {
+		return strings.HasSuffix(path, ".go") && !strings.HasSuffix(path, "_test.go")
+	})
+}
+
+// repositoryFiles returns the contents of the selected files by path. It leaves out hidden folders and installed modules.
+func repositoryFiles(t *testing.T, selected func(path string) bool) map[string]string {
+	t.Helper()
 	files := map[string]string{}
 	require.NoError(t, filepath.WalkDir("../..", func(path string, d fs.DirEntry, err error) error {
 		switch {
@@ -120,7 +140,7 @@ func source(t *testing.T) map[string]string {
 			return err
 		case d.IsDir() && (d.Name() == "node_modules" || len(d.Name()) > 2 && d.Name()[0] == '.'):
 			return filepath.SkipDir
-		case !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go"):
+		case d.IsDir() || !selected(path):
 			return nil
 		}
 		text, err := os.ReadFile(path)
@@ -128,6 +148,82 @@ func source(t *testing.T) map[string]string {
 		return err
 	}))
 	return files
+}
+
+// pageReference matches the path of a page with what may surround it. Its groups are the title of a section, as in
+// `"Scale" in PATH`, whatever precedes the path in the same word, the path, and an anchor.
+var pageReference = regexp.MustCompile(`(?:"([^"\\\n]+)\\?" in )?([\w.:/-]*)\b(docs/[\w/.-]+\.md)(?:#([\w-]+))?`)
+
+// pageReferences returns the references to the manual in a text: those whose page and section exist, and the others.
+func pageReferences(text string, pages map[string]string) (valid, dead []string) {
+	for line := range strings.Lines(text) {
+		if !strings.Contains(line, ".md") { // The expression is too slow for all sources.
+			continue
+		}
+		for _, m := range pageReference.FindAllStringSubmatch(line, -1) {
+			reference, title, prefix, path, anchor := m[0], m[1], m[2], m[3], m[4]
+			if strings.Contains(prefix, "://") { // It is a page of another project.
+				continue
+			}
+
+			page, exists := pages[path]
+			sections := anchors(page)
+			hasSections := (title == "" || sections[anchorOf(title)]) && (anchor == "" || sections[anchor])
+			if exists && hasSections {
+				valid = append(valid, reference)
+			} else {
+				dead = append(dead, reference)
+			}
+		}
+	}
+	return valid, dead
+}
+
+// Each page and section exists that the product names in a message, the web UI, the chart, a dashboard or a comment.
+func TestDocsOfPrintedLinks(t *testing.T) {
+	testenv.NoRace(t)
+	pages := manual(t)
+	extensions := []string{".go", ".ts", ".tsx", ".yaml", ".yml", ".json", ".tpl", ".tmpl", ".txt", ".html"}
+	files := repositoryFiles(t, func(path string) bool {
+		path = strings.TrimPrefix(filepath.ToSlash(path), "../../")
+		isBuilt := strings.HasPrefix(path, "bin/")
+		inventsPages := strings.HasPrefix(path, "cmd/runtests/") && strings.HasSuffix(path, "_test.go")
+		return slices.Contains(extensions, filepath.Ext(path)) && !strings.Contains(path, "/testdata/") && !isBuilt && !inventsPages
+	})
+
+	found := 0
+	for path, text := range files {
+		valid, dead := pageReferences(text, pages)
+		assert.Empty(t, dead, path)
+		found += len(valid)
+	}
+	require.Greater(t, found, 50)
+}
+
+func TestPageReferences(t *testing.T) {
+	testenv.NoRace(t)
+	const folder = "docs/" // The wrong paths below are joined, so that TestDocsOfPrintedLinks does not find them.
+	const page = folder + "operations/pods.md"
+	pages := map[string]string{page: "# Pods\n\n## Upgrade from 0.8.0\n"}
+
+	for name, c := range map[string]struct {
+		text        string
+		valid, dead int
+	}{
+		"page":            {text: "See " + page + ".", valid: 1},
+		"relative path":   {text: "../../" + page, valid: 1},
+		"anchor":          {text: page + "#upgrade-from-080", valid: 1},
+		"title":           {text: `see "Upgrade from 0.8.0" in ` + page, valid: 1},
+		"another project": {text: "https://example.org/" + folder + "pods.md"},
+		"moved page":      {text: "See " + folder + "pods.md.", dead: 1},
+		"wrong anchor":    {text: page + "#scale", dead: 1},
+		"wrong title":     {text: `see "Scale" in ` + page, dead: 1},
+		"escaped title":   {text: `fail "see \"Scale\" in ` + page + `"`, dead: 1},
+	} {
+		valid, dead := pageReferences(c.text, pages)
+		assert.Len(t, valid, c.valid, name)
+		assert.Len(t, dead, c.dead, name)
+	}
 }
 
 // Each page that a comment or a message names exists, and so does each message that a page quotes.
