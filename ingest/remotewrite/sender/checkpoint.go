@@ -107,8 +107,7 @@ func (c checkpoint) learn(r feed.Changed, now int64) (checkpoint, feed.Backlog) 
 	return c, due
 }
 
-// untracked reports whether writes are missing from a report for good. That takes a crash before the upgrade is finalized, or
-// damaged, lost or rolled-back disks.
+// untracked reports whether writes are missing from a report for good. That takes damaged, lost or rolled-back disks.
 func untracked(r feed.Changed) bool { return !r.Complete && (r.Restarted || !r.Postponed) }
 
 // anyRestarted reports whether a node has restarted between two reports.
