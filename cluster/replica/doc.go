@@ -1,6 +1,6 @@
 // Package replica keeps the replicas of one node complete, and decides when the node may give samples up.
 //
-// Each package below it has one algorithm, and knows nothing of the others. The Manager joins them, and owns the order between them:
+// Each package below it has one algorithm. The Manager joins them, and owns the order between them:
 //
 //	gaps       misses the heartbeats of writers, which may have hints for this node ─┐
 //	losses     finds what the storage has lost while the node was down               ├─► repair   copies what is missing
@@ -10,13 +10,13 @@
 //	rescue     takes a snapshot before a drop if this may be the last copy
 //	deletions  makes all replicas delete the same samples
 //
-// All of them report what they know as gaps. The Manager publishes these by gossip, and gives the query planner a View of them.
+// What a replica lacks, or has yet to delete, is a gap. The Manager publishes gaps by gossip, and gives the query planner a View of them.
 //
 // The simulations in cmd/barograph/node test the Manager, on whole nodes.
 //
 // # Invariants
 //
-//   - Queries know a gap before the samples are out of reach, so a corrupt part is quarantined only after its gap is published.
+//   - Queries know a gap before the samples are out of reach, so a corrupt part is quarantined only after its gap is opened.
 //   - A gap that passes from one package to another is in at least one of them, because the giver is read first.
 //   - Nothing is copied while either side is behind with its deletions, and no hint outlives a deletion of its time range.
 //   - Every drop of shards passes the guard of package rescue.
@@ -24,6 +24,6 @@
 //
 // # Concurrency
 //
-// A node calls Open, Serve, PublishGaps and Run in this order, and joins its cluster only after PublishGaps. All other methods may
-// be called concurrently. Where both are held, the lock of deletions comes before that of the view.
+// A node calls Open, perhaps Reattach, Serve and Run in this order. All other methods may be called concurrently. Where both are
+// held, the lock of deletions comes before that of the view.
 package replica

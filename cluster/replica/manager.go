@@ -109,8 +109,9 @@ func (m *Manager) Serve(reader ShardReader) (err error) {
 	return err
 }
 
-// Run keeps the replicas complete until ctx ends. The cluster must run beside it.
-func (m *Manager) Run(ctx context.Context) error {
+// Run runs the cluster, and keeps the replicas complete until ctx ends. It also runs the given jobs, so that the first failure of
+// any part stops all of them at once: a node must not go on gossiping without its write streams.
+func (m *Manager) Run(ctx context.Context, beside ...func(context.Context) error) error {
 	group, ctx := errgroup.WithContext(ctx)
 	start := func(jobs ...func(context.Context) error) {
 		for _, job := range jobs {
@@ -118,8 +119,12 @@ func (m *Manager) Run(ctx context.Context) error {
 		}
 	}
 
-	// Other nodes write to this one, and ask it for their stamps, as soon as a placement has it.
-	start(m.reconcile, m.detector.Run)
+	// Other nodes must get the saved gaps with this node's first gossip state.
+	m.publishGaps()
+
+	// They write to this node, and ask it for their stamps, as soon as a placement has it.
+	start(m.cluster.Run, m.reconcile, m.detector.Run)
+	start(beside...)
 
 	// Everything that copies or drops samples waits until the node knows what it lacks.
 	group.Go(func() error {
@@ -129,7 +134,13 @@ func (m *Manager) Run(ctx context.Context) error {
 		start(m.horizon.Run, m.guard.Run, m.deleter.Run, m.mover.Run, m.dropMovedShards, m.repairer.Run, m.watchDamage)
 		return nil
 	})
-	return group.Wait()
+
+	// An error counts only if it is why the jobs have stopped.
+	_ = group.Wait()
+	if cause := context.Cause(ctx); !errors.Is(cause, context.Canceled) {
+		return cause
+	}
+	return nil
 }
 
 // join waits for this node's place in the cluster, and makes up for what has happened while it was down.
@@ -187,7 +198,7 @@ func (m *Manager) reconcile(ctx context.Context) error {
 
 		// Queries update the tracker too, so it may have changed in any round.
 		if changes := m.tracker.Changes(); changes != published {
-			m.PublishGaps()
+			m.publishGaps()
 			published = changes
 		}
 		if m.tracker.Unsaved() {
@@ -199,9 +210,9 @@ func (m *Manager) reconcile(ctx context.Context) error {
 		case <-clusterChanged:
 		case <-m.opts.Writes.PeerStopped():
 		case <-m.opts.Hints.Wake():
-			m.PublishGaps()
+			m.publishGaps()
 		case <-m.repairer.Wake():
-			m.PublishGaps()
+			m.publishGaps()
 		case <-check.C:
 			isOutdated = m.tracker.Update()
 			m.opts.Writes.FetchNewerPlacement(ctx)
@@ -253,7 +264,7 @@ func (m *Manager) exchangePeerReports() {
 	}
 }
 
-// Joined returns a channel that is closed when the node has its place in the cluster, and may store samples.
+// Joined returns a channel that is closed when the node has its place in the cluster, and knows what it lacks.
 func (m *Manager) Joined() <-chan struct{} { return m.joined }
 
 // Parts are the parts of a Manager whose state a node reports.

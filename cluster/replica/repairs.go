@@ -161,7 +161,7 @@ func (m *Manager) RecordLoss(nodes []placement.NodeID, span series.Span) error {
 	if err := m.opts.Hints.Lose(nodes, span.Mint, span.Maxt); err != nil {
 		return err
 	}
-	return m.publishGaps()
+	return m.tryPublishGaps()
 }
 
 // AcknowledgeLoss ends the warnings about the samples that the cluster has lost.

@@ -75,14 +75,14 @@ func (m *Manager) knownGaps() []placement.Gap {
 	return all
 }
 
-// PublishGaps gives gossip the gaps that this node knows. The other nodes must get the saved ones with its first gossip state.
-func (m *Manager) PublishGaps() {
-	if err := m.publishGaps(); err != nil {
+// publishGaps gives gossip the gaps that this node knows.
+func (m *Manager) publishGaps() {
+	if err := m.tryPublishGaps(); err != nil {
 		m.opts.Logger.Error("Could not publish this node's gaps to the cluster", "err", err)
 	}
 }
 
-func (m *Manager) publishGaps() error {
+func (m *Manager) tryPublishGaps() error {
 	m.publishing.Lock()
 	defer m.publishing.Unlock()
 	return errors.Join(m.cluster.PublishUnconfirmed(m.tracker.Unconfirmed()), m.cluster.PublishGaps(m.knownGaps()))
@@ -90,7 +90,7 @@ func (m *Manager) publishGaps() error {
 
 // announceGaps makes the queries of this node and of all others respect the current gaps.
 func (m *Manager) announceGaps() {
-	m.PublishGaps()
+	m.publishGaps()
 	m.UpdateView()
 }
 

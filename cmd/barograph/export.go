@@ -60,7 +60,7 @@ func (c *exporter) run(s cli.Streams) (err error) {
 	return nil
 }
 
-// parseExportTime is parseTime, but returns the zero time for a flag that is not set.
+// parseExportTime is cli.ParseTime, but returns the zero time for a flag that is not set.
 func parseExportTime(flag, s string) (time.Time, error) {
 	if s == "" {
 		return time.Time{}, nil

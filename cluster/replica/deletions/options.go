@@ -10,7 +10,7 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// Options of a Deleter. Self, State, the interfaces and GapsChanged are required.
+// Options of a Deleter. Self, State, Cluster, Replica and GapsChanged are required.
 type Options struct {
 	Self placement.NodeID
 	// State is the list of deletions.

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/prometheus/common/version"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cluster/placement"
@@ -133,27 +132,16 @@ func (m *member) serve(engine *querier.Engine) error {
 
 // run takes part in the cluster until ctx ends, or a part fails.
 func (m *member) run(ctx context.Context, monitor *problems.Monitor) error {
-	m.replicas.PublishGaps()
-
-	group, ctx := errgroup.WithContext(ctx)
-	group.Go(func() error { return m.cluster.Run(ctx) })
-	group.Go(func() error { return m.replicas.Run(ctx) })
-	group.Go(func() error { return monitor.PublishHealth(ctx) })
-	group.Go(func() error {
+	shareWork := func(ctx context.Context) error {
 		select {
 		case <-m.replicas.Joined():
 			return m.sharing.Run(ctx)
 		case <-ctx.Done():
 			return nil
 		}
-	})
-	_ = group.Wait() // An error counts only if it is why the parts have stopped.
-
-	err := m.writes.Close()
-	if cause := context.Cause(ctx); !errors.Is(cause, context.Canceled) {
-		err = errors.Join(cause, err)
 	}
-	return err
+	err := m.replicas.Run(ctx, monitor.PublishHealth, shareWork)
+	return errors.Join(err, m.writes.Close())
 }
 
 // setView gives the query planner a new view of the cluster.

@@ -17,7 +17,7 @@
 //	       context done: writes get 503, requests drain, and the storage is closed last
 //
 // member has the parts that only a node in a cluster has. ingest/replication takes writes to the replicas, and cluster/replica keeps
-// them complete. Only its file cluster.go may import package rpc.
+// them complete. Its file, cluster.go, is the only one here that may import package rpc.
 //
 // # Reload
 //
