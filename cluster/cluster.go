@@ -149,7 +149,7 @@ func New(opts Options) (*Cluster, error) {
 		// messages are most of the traffic.
 		HeartbeatTimeout: 2 * time.Second, CommitInterval: 500 * time.Millisecond,
 		MaxCommandBytes: maxCommand,
-		Logger:          c.PeerLogger(), Registerer: opts.Registerer,
+		Logger:          c.PeerLogger(), Registerer: opts.Registerer, Paused: opts.RaftPaused,
 	}); err != nil {
 		return nil, err
 	}

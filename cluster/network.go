@@ -43,6 +43,9 @@ func (c *Cluster) Links() *links.Monitor { return c.links }
 // GossipFaults returns what gossip has found wrong with the network.
 func (c *Cluster) GossipFaults() gossip.Faults { return c.pool.Faults() }
 
+// KeyMismatches counts the gossip messages that had another key than this node's.
+func (c *Cluster) KeyMismatches() float64 { return c.pool.KeyMismatches() }
+
 // AdvertisedHost returns where other nodes reach this one, or "" before it gossips.
 func (c *Cluster) AdvertisedHost() string {
 	self, _ := c.peer(c.Self())

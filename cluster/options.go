@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -102,6 +103,7 @@ type Options struct {
 
 	Logger     *slog.Logger          // nil drops it
 	Registerer prometheus.Registerer // nil drops it
+	RaftPaused *atomic.Bool          // see consensus.Options.Paused; may be nil
 }
 
 const defaultShards = 256

@@ -3,6 +3,8 @@ package ingest
 import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"github.com/barograph-db/barograph/storage/base/metricvalue"
 )
 
 type metrics struct {
@@ -16,6 +18,7 @@ type metrics struct {
 	entries   prometheus.Gauge
 
 	superseded prometheus.Counter
+	rejections *prometheus.CounterVec // the parent of rejected
 }
 
 func newMetrics(reg prometheus.Registerer) *metrics {
@@ -33,6 +36,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		Help: "Items not stored because they came from a standby replica of an HA pair, by kind.",
 	}, []string{"kind"})
 	m := &metrics{
+		rejections: rejected,
 		hits: f.NewCounter(prometheus.CounterOpts{
 			Name: "barograph_ingest_cache_hits_total",
 			Help: "Series in write requests that were found by the hash of their labels.",
@@ -82,3 +86,6 @@ func addKinds(to *[4]prometheus.Counter, c Counts) {
 		}
 	}
 }
+
+// Rejections counts the items that were rejected, by the name of the Reason.
+func (w *Writer) Rejections() map[string]float64 { return metricvalue.ByLabel(w.metrics.rejections) }

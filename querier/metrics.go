@@ -5,6 +5,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"github.com/barograph-db/barograph/storage/base/metricvalue"
 )
 
 type queryKind string
@@ -136,3 +138,6 @@ func (m *metrics) countRejection(c *consumer) {
 		m.heldUp.record()
 	}
 }
+
+// LimitHits counts the queries that have hit a limit, by its key under barograph.query.
+func (e *Engine) LimitHits() map[string]float64 { return metricvalue.ByLabel(e.metrics.limits) }

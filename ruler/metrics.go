@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
 	"github.com/barograph-db/barograph/ruler/rules"
+	"github.com/barograph-db/barograph/storage/base/metricvalue"
 )
 
 // groupLabel is the label for the name of a group, as in Prometheus.
@@ -132,3 +133,6 @@ func (m *metrics) forget(key rules.Key) {
 		g.DeleteLabelValues(group)
 	}
 }
+
+// MissedIterations counts the skipped evaluations of each group that this node evaluates.
+func (r *Ruler) MissedIterations() map[string]float64 { return metricvalue.ByLabel(r.metrics.missed) }

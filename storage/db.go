@@ -153,6 +153,7 @@ func OpenContext(ctx context.Context, dir string, opts Options) (_ *DB, err erro
 	db.keptFrom.Store(math.MinInt64)
 	db.maintenance.downsampleRetry, db.maintenance.imports = map[int64]int64{}, importBursts{}
 	db.retention.Store(opts.retention())
+	opts.Probe.metrics.Store(db.metrics)
 	defer func() {
 		if err != nil {
 			_ = db.release()
@@ -255,6 +256,7 @@ func (db *DB) openStore() error {
 		}
 	}
 	db.cache = block.NewCache(db.opts.CacheBytes, db.opts.Registerer)
+	db.opts.Probe.cache.Store(db.cache)
 	db.summaries = summaries.NewCache(db.opts.SummaryBytes, db.opts.Registerer)
 	options := block.PebbleOptions(db.storeFS(), db.opts.CacheBytes, func(err error) { db.background("keep the store", err) })
 	options.MaxOpenFiles = db.opts.OpenTables
@@ -343,6 +345,7 @@ func (db *DB) openHead(ctx context.Context) error {
 		Interrupted: db.interruption(context.Background()),
 		Registerer:  db.opts.Registerer,
 	})
+	db.opts.Probe.head.Store(db.head)
 	marks := db.parts.flushCursors()
 	w, err := wal.Open(db.opts.FS, db.path(walDir), wal.Options{
 		Sync:         db.opts.WALSync,
@@ -355,6 +358,7 @@ func (db *DB) openHead(ctx context.Context) error {
 		return fmt.Errorf("open write-ahead log: %w", err)
 	}
 	db.wal = w
+	db.opts.Probe.wal.Store(w)
 	info, err := db.replay(ctx, marks)
 	if err != nil {
 		return fmt.Errorf("read write-ahead log: %w", err)

@@ -18,6 +18,8 @@ type Options struct {
 	FS vfs.FS
 	// Registerer takes the metrics; may be nil.
 	Registerer prometheus.Registerer
+	// Probe is given access to the health of the DB; may be nil.
+	Probe *Probe
 	// Events are callbacks; each may be nil.
 	Events Events
 	// Locked is called by Open once it holds the lock of the directory, before it changes any file; may be nil. Its error fails
@@ -170,6 +172,7 @@ func (o *Options) EnsureDefaults() {
 	if o.Clock == nil {
 		o.Clock = wallclock.New(nil)
 	}
+	o.Probe = cmp.Or(o.Probe, &Probe{})
 	o.Retention = cmp.Or(o.Retention, 30*24*time.Hour)
 	o.OutOfOrderWindow = cmp.Or(o.OutOfOrderWindow, -1)
 	o.Slot = cmp.Or(o.Slot, 2*time.Hour)

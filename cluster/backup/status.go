@@ -1,6 +1,10 @@
 package backup
 
-import "time"
+import (
+	"time"
+
+	"github.com/barograph-db/barograph/cluster/backup/archive"
+)
 
 // Status describes the backup of a cluster to its users.
 type Status struct {
@@ -31,4 +35,26 @@ func (b *Backup) Status() *Status {
 		status.LastComplete = time.UnixMilli(s.CompleteAt).UTC()
 	}
 	return status
+}
+
+// Health is the state of the backup from which a node detects its problems.
+type Health struct {
+	// Age, Interval and Backlog are as in Status.
+	Age, Interval, Backlog time.Duration
+	// CompleteAt is when the last complete backup began, in Unix milliseconds, or 0.
+	CompleteAt int64
+	// Forked is set if another cluster has written backups too. Vanished is set on the writer if earlier backups are gone.
+	Forked, Vanished bool
+	// Unshared is the number of nodes that do not see the backup.
+	Unshared int
+	// Loss covers the samples that the backup has and the cluster has lost. It is nil if there are none.
+	Loss *archive.Range
+}
+
+// Health returns the zero value if no backup is configured.
+func (b *Backup) Health() Health {
+	s, _ := b.status()
+	return Health{
+		Age: s.age, Interval: s.interval, Backlog: s.backlog, CompleteAt: s.CompleteAt, Forked: s.Forked, Vanished: s.vanished, Unshared: s.Unshared, Loss: s.Loss,
+	}
 }

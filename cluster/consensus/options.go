@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"sync/atomic"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -58,6 +59,8 @@ type Options struct {
 	Logger *slog.Logger
 	// Registerer registers the metrics of this Group, and of no other. Optional.
 	Registerer prometheus.Registerer
+	// Paused is true while the log waits for disk space, which it may already do in Open. Optional.
+	Paused *atomic.Bool
 
 	// HeartbeatTimeout is how long a node waits for the leader, and up to twice that, before it starts an election.
 	// Default 1 s: on a LAN, a dead leader is replaced within 3 s, and a pause of the garbage collector or the disk

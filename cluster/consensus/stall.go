@@ -51,6 +51,9 @@ func (g *Group) changeSilence(change func(*silence)) {
 // stall is called when writes to the log begin to wait for space, and when they continue.
 func (g *Group) stall(waiting bool, err error) {
 	g.changeSilence(func(s *silence) { s.waiting, s.full = waiting, false })
+	if g.opts.Paused != nil {
+		g.opts.Paused.Store(waiting)
+	}
 	if !waiting {
 		g.metrics.waiting.Set(0)
 		g.opts.Logger.Info("Disk space is available again; the Raft log continues")

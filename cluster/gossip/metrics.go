@@ -5,6 +5,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"github.com/barograph-db/barograph/storage/base/metricvalue"
 )
 
 type metrics struct {
@@ -85,3 +87,6 @@ func observeExtension(reg prometheus.Registerer, e *extension) {
 		Help: "Extra time that this node waits for the response to a probe. It grows with the number of nodes, recent delays and false deaths.",
 	}, func() float64 { return e.at(time.Now()).Seconds() })
 }
+
+// KeyMismatches counts the messages that could not be decrypted, or were not encrypted.
+func (p *Pool) KeyMismatches() float64 { return metricvalue.Of(p.metrics.keyMismatches) }

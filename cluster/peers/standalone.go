@@ -8,6 +8,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/prometheus/client_golang/prometheus"
@@ -19,7 +20,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/rpc"
 )
 
-// StandaloneOptions are the options of a Standalone. All but Version and Registerer are required.
+// StandaloneOptions are the options of a Standalone. All but Version, Registerer and Paused are required.
 type StandaloneOptions struct {
 	ID   placement.NodeID
 	Name string
@@ -34,6 +35,7 @@ type StandaloneOptions struct {
 
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
+	Paused     *atomic.Bool // see consensus.Options.Paused
 }
 
 // Standalone is the Peers of a node that belongs to no cluster. Its states are kept by a Raft group with one member. They
@@ -71,7 +73,7 @@ func OpenStandalone(opts StandaloneOptions) (_ *Standalone, err error) {
 			return nil, fmt.Errorf("%w: %w", consensus.ErrNoLeader, errStandalone)
 		},
 		ElectAtOnce: true,
-		Logger:      slog.New(errorsOnly{opts.Logger.Handler()}), Registerer: opts.Registerer,
+		Logger:      slog.New(errorsOnly{opts.Logger.Handler()}), Registerer: opts.Registerer, Paused: opts.Paused,
 	})
 	if err != nil {
 		return nil, err

@@ -31,7 +31,7 @@ func newMetrics(reg prometheus.Registerer, g *Gate) *metrics {
 	gauge("delay_seconds", "How long a write waits for this node's storage or for a core, without the disk's sync. The window shrinks above 0.2.",
 		func() float64 { return g.meter.delay(time.Now()).Seconds() })
 	gauge("overloaded", "1 if a write request has waited for a second, was refused, or was abandoned by its sender while it waited, in the last 10 seconds.", func() float64 {
-		if time.Since(g.mu.overloaded) < overloadedFor {
+		if g.overloadedLocked() {
 			return 1
 		}
 		return 0
@@ -56,3 +56,12 @@ func newMetrics(reg prometheus.Registerer, g *Gate) *metrics {
 	}
 	return m
 }
+
+// Overloaded reports whether a write request has recently waited for long, or was refused or abandoned.
+func (g *Gate) Overloaded() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.overloadedLocked()
+}
+
+func (g *Gate) overloadedLocked() bool { return time.Since(g.mu.overloaded) < overloadedFor }

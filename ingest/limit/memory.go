@@ -82,6 +82,15 @@ func NewSeriesMemory(l *Limiter, opts MemoryOptions) *SeriesMemory {
 	return &SeriesMemory{limiter: l, opts: opts}
 }
 
+// Usage is how much of a limit is in use.
+type Usage struct{ Used, Limit int64 }
+
+// Usage returns the bytes that the series need, and those of their long labels, each with the memory for them.
+func (m *SeriesMemory) Usage() (series, labels Usage) {
+	use := m.opts.Use()
+	return Usage{use.needed(), m.opts.Bytes}, Usage{use.LongLabels, m.opts.LabelBytes}
+}
+
 // LabelRoom returns how many more bytes of long labels fit.
 func (m *SeriesMemory) LabelRoom() int64 { return m.opts.LabelBytes - m.opts.Use().LongLabels }
 

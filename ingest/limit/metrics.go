@@ -5,6 +5,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"github.com/barograph-db/barograph/storage/base/metricvalue"
 )
 
 // Key is the configuration key of a limit.
@@ -25,7 +27,8 @@ const (
 )
 
 type metrics struct {
-	refused            map[Key]prometheus.Counter
+	refused            map[Key]prometheus.Counter // the children of refusals
+	refusals           *prometheus.CounterVec
 	samples, throttled *prometheus.CounterVec
 }
 
@@ -49,7 +52,7 @@ func newMetrics(reg prometheus.Registerer, l *Limiter) *metrics {
 		return math.Inf(1)
 	})
 	m := &metrics{
-		refused: make(map[Key]prometheus.Counter),
+		refused: make(map[Key]prometheus.Counter), refusals: refused,
 		samples: f.NewCounterVec(prometheus.CounterOpts{
 			Name: "barograph_limit_user_samples_total",
 			Help: "Samples and histograms that this node has received from a user and not throttled, by user. Only users who have written recently are listed.",
@@ -64,3 +67,6 @@ func newMetrics(reg prometheus.Registerer, l *Limiter) *metrics {
 	}
 	return m
 }
+
+// Refusals counts what the limits have rejected, by Key.
+func (l *Limiter) Refusals() map[string]float64 { return metricvalue.ByLabel(l.metrics.refusals) }

@@ -3,6 +3,8 @@ package push
 import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"github.com/barograph-db/barograph/storage/base/metricvalue"
 )
 
 // The limits, as the configuration file names them.
@@ -13,7 +15,8 @@ const (
 )
 
 type metrics struct {
-	refused  map[string]prometheus.Counter
+	refused  map[string]prometheus.Counter // the children of refusals
+	refusals *prometheus.CounterVec
 	repeats  prometheus.Counter
 	failures prometheus.Counter
 	expired  prometheus.Counter
@@ -28,7 +31,7 @@ func newMetrics(reg prometheus.Registerer, g *Gateway) *metrics {
 		Help: "Pushes rejected by a limit, by its key under barograph.push.",
 	}, []string{"limit"})
 	m := &metrics{
-		refused: map[string]prometheus.Counter{},
+		refused: map[string]prometheus.Counter{}, refusals: refused,
 		repeats: f.NewCounter(prometheus.CounterOpts{
 			Name: "barograph_push_repeated_samples_total",
 			Help: "Samples stored again for idle pushed groups, and stale markers.",
@@ -85,3 +88,6 @@ func newMetrics(reg prometheus.Registerer, g *Gateway) *metrics {
 	}, func() float64 { return float64(g.waiting.Load()) })
 	return m
 }
+
+// Refusals counts the pushes that a limit has rejected, by its key under barograph.push.
+func (g *Gateway) Refusals() map[string]float64 { return metricvalue.ByLabel(g.metrics.refusals) }

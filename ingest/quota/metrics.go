@@ -39,6 +39,22 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	}
 }
 
+// Usage is the number of a user's active series on this node, and this node's share of the user's limit.
+type Usage struct{ Series, Limit int }
+
+// Usage returns the usage of each user with a quota, by name.
+func (q *Quotas) Usage() map[string]Usage {
+	all := map[string]Usage{}
+	for _, one := range q.current().byLabels {
+		if limit, stored, _, ok := q.report(one); ok {
+			for _, u := range one.users {
+				all[u.Owner()] = Usage{Series: stored, Limit: limit}
+			}
+		}
+	}
+	return all
+}
+
 func (q *Quotas) report(one *quota) (limit, stored, rejected int, ok bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -5,6 +5,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"github.com/barograph-db/barograph/storage/base/metricvalue"
 )
 
 // Reasons for losing scraped samples.
@@ -114,4 +116,10 @@ func (m *metrics) forget(job string) {
 	m.targetLimit.DeleteLabelValues(job)
 	m.discovered.DeleteLabelValues(job)
 	m.syncFailures.DeleteLabelValues(job)
+}
+
+// Scrapes counts the scrapes that have succeeded, and those that have failed.
+func (s *Scraper) Scrapes() (up, down float64) {
+	results := metricvalue.ByLabel(s.metrics.scrapes)
+	return results["up"], results["down"]
 }

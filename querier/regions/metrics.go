@@ -1,8 +1,12 @@
 package regions
 
 import (
+	"slices"
+
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"github.com/barograph-db/barograph/storage/base/metricvalue"
 )
 
 type metrics struct {
@@ -44,4 +48,15 @@ func (m *metrics) observe(region string, err error) {
 		result = "error"
 	}
 	m.requests.WithLabelValues(region, result).Inc()
+}
+
+// Down returns the sorted names of the regions and of their second sites that are left out of query results.
+func (r *Regions) Down() (names []string) {
+	for name, up := range metricvalue.ByLabel(r.metrics.up) {
+		if up == 0 {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
 }

@@ -5,6 +5,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"github.com/barograph-db/barograph/storage/base/metricvalue"
 )
 
 // maxLabels limits the values of the label alertmanager; further Alertmanagers share one.
@@ -112,3 +114,11 @@ func (s *senderMetrics) end() {
 	m.length.DeleteLabelValues(s.label)
 	m.latency.DeleteLabelValues(s.label)
 }
+
+// Deliveries counts the alerts that were accepted, and those that could not be sent, by the URL of the Alertmanager.
+func (n *Notifier) Deliveries() (sent, failed map[string]float64) {
+	return metricvalue.ByLabel(n.metrics.sent), metricvalue.ByLabel(n.metrics.errors)
+}
+
+// Unaddressed counts the alerts that were lost because discovery had found no Alertmanager.
+func (n *Notifier) Unaddressed() float64 { return metricvalue.Of(n.metrics.unaddressed) }

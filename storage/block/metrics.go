@@ -1,6 +1,10 @@
 package block
 
-import "github.com/prometheus/client_golang/prometheus"
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/barograph-db/barograph/storage/base/metricvalue"
+)
 
 type metrics struct {
 	cacheBytes    prometheus.Gauge
@@ -48,3 +52,6 @@ func (m *metrics) unregister(reg prometheus.Registerer) {
 		reg.Unregister(c)
 	}
 }
+
+// Corruptions counts the reads that have found corrupt data in a part that uses the cache.
+func (c *Cache) Corruptions() float64 { return metricvalue.Of(c.metrics.corruptions) }

@@ -1,6 +1,10 @@
 package wal
 
-import "github.com/prometheus/client_golang/prometheus"
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/barograph-db/barograph/storage/base/metricvalue"
+)
 
 type metrics struct {
 	bytes       prometheus.Counter
@@ -53,4 +57,9 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 			m.truncated, m.corruptions, m.lost, m.full, m.failed, m.checkpoints)
 	}
 	return m
+}
+
+// Health reports whether the disk is full and whether a write or a sync has failed, and counts the unreadable ranges and files.
+func (w *WAL) Health() (full, failed bool, corruptions float64) {
+	return metricvalue.Of(w.metrics.full) != 0, metricvalue.Of(w.metrics.failed) != 0, metricvalue.Of(w.metrics.corruptions)
 }

@@ -185,10 +185,15 @@ func (r *Repairer) calendar(now time.Time) calendar {
 	return calendar{now: now.UnixMilli(), keptFrom: r.opts.KeptFrom(now), folding: r.opts.Downsampling(now), compared: r.mu.state.Compared}
 }
 
+// LastPass returns the longest time since any data was last compared. It returns false while some has never been compared.
+func (r *Repairer) LastPass() (time.Duration, bool) {
+	c := r.calendar(r.opts.Clock.Now())
+	return c.pass()
+}
+
 // passed returns the value of the metric for the oldest comparison.
 func (r *Repairer) passed() float64 {
-	c := r.calendar(r.opts.Clock.Now())
-	if d, ok := c.pass(); ok {
+	if d, ok := r.LastPass(); ok {
 		return d.Seconds()
 	}
 	return math.Inf(1)

@@ -1,6 +1,10 @@
 package outbox
 
-import "github.com/prometheus/client_golang/prometheus"
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/barograph-db/barograph/storage/base/metricvalue"
+)
 
 type metrics struct {
 	bytes     prometheus.Gauge
@@ -38,4 +42,17 @@ func (m *metrics) register(reg prometheus.Registerer, peers, full func() float64
 	}, peers), prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "barograph_outbox_full", Help: "1 while the disk is nearly full, so that no hints are stored and writes that need them are rejected.",
 	}, full))
+}
+
+// Health is the state of an Outbox from which a node detects its problems.
+type Health struct {
+	// Full is set while no hints are stored for lack of space, and Paused while a write waits for space.
+	Full, Paused bool
+	// DroppedBytes counts the bytes of the hints that were given up.
+	DroppedBytes float64
+}
+
+// Health checks the free space, and returns the current state.
+func (o *Outbox) Health() Health {
+	return Health{Full: o.isFull() != 0, Paused: metricvalue.Of(o.metrics.waiting) != 0, DroppedBytes: metricvalue.Of(o.metrics.givenUp)}
 }

@@ -3,6 +3,8 @@ package server
 import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"github.com/barograph-db/barograph/storage/base/metricvalue"
 )
 
 // Metrics counts the connections and the memory for requests of all Servers of a node.
@@ -50,3 +52,6 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 		}, []string{"part", "reason"}),
 	}
 }
+
+// RefusedConnections counts the connections that were closed because the limit was reached.
+func (m *Metrics) RefusedConnections() float64 { return metricvalue.Of(m.refused) }
