@@ -28,7 +28,6 @@ func (n *Node) openAccess(file *config.File) {
 		Audience: n.audience, Names: n.ownNames(), Visitors: n.cfg.Web.Visitors,
 		Logger: n.logger, Registerer: n.registry,
 	})
-	n.monitor.WatchAccess(n.guard)
 	_, err := n.cfg.disk.Stat(n.usersPath())
 	n.hadUsers.Store(err == nil) // If the directory can't be read, the storage will not open.
 

@@ -38,7 +38,7 @@ func (n *Node) newAlertmanager() {
 		SavedFile: filepath.Join(n.cfg.Storage.Path, "alertmanager-config"), Memory: int64(n.memory), Logger: n.logger, Registerer: n.registry,
 		FS: n.disk, AlarmFile: n.disk.PathJoin(n.cfg.Storage.Path, "alarms"),
 	})
-	n.monitor.WatchAlertmanager(n.alertmanager.Status)
+	n.sources.Alertmanager = n.alertmanager
 }
 
 // alertingState returns the state of the built-in Alertmanager, which nodes without one replicate and back up, too.

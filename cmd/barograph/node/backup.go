@@ -38,8 +38,7 @@ func (s *stack) openBackup(*scope) error {
 		opts.Name = s.cfg.Cluster.Name
 	}
 	s.backup = backup.New(opts)
-	s.monitor.WatchBackups(s.backup.LastError)
-	s.monitor.WatchBackupVotes(s.backup.Votes)
+	s.sources.Backup = s.backup
 	s.watchDuties(func(f *config.File) { s.backup.Set(s.backupSettings(f)) })
 	return nil
 }

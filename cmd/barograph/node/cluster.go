@@ -127,7 +127,7 @@ func (n *Node) openMember(db *storage.DB, lastLoss *losses.Latest, id placement.
 		Repairing:  r.repairing,
 		HasSamples: hasSamples(db),
 		Trust:      n.trust, Dir: n.cfg.Storage.Path, FS: n.cfg.disk, Now: n.cfg.clock, Clock: n.clock, Network: n.cfg.network,
-		Logger: n.logger, Registerer: n.registry,
+		Logger: n.logger, Registerer: n.registry, RaftPaused: &n.raftPaused,
 	}); err != nil {
 		return nil, fmt.Errorf("--cluster.name=%s: %w", c.Name, err)
 	}

@@ -58,8 +58,9 @@ func (s *scope) stop(err error) error {
 	return err
 }
 
-// runComponents starts the components, and stops them when ctx ends, a start fails or a task fails.
-func runComponents(ctx context.Context, logger *slog.Logger, components []component) (err error) {
+// runComponents starts the components, and stops them when ctx ends, a start fails or a task fails. It calls onStarted
+// after each successful start.
+func runComponents(ctx context.Context, logger *slog.Logger, components []component, onStarted func()) (err error) {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	var started []*scope
@@ -75,6 +76,7 @@ func runComponents(ctx context.Context, logger *slog.Logger, components []compon
 			fail(err)
 			break
 		}
+		onStarted()
 	}
 	<-ctx.Done()
 	if errors.Is(err, errInterrupted) {

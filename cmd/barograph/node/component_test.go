@@ -43,7 +43,7 @@ func (l *lifeLog) component(name string, startErr error) component {
 }
 
 func runQuietly(ctx context.Context, components ...component) error {
-	return runComponents(ctx, slog.New(slog.DiscardHandler), components)
+	return runComponents(ctx, slog.New(slog.DiscardHandler), components, func() {})
 }
 
 func TestComponentsStopInReverse(t *testing.T) {

@@ -47,7 +47,7 @@ func (s *stack) reportUsage(c *usage.Counter) func(context.Context, usage.Reques
 		Engine: s.engine, Groups: func() []ruler.GroupStatus { return s.ruling.Load().Status() }, Dashboards: s.dashboards,
 		Targets: s.allTargets.Active, File: s.file.Load, SelfJob: selfJob, Standby: s.duties.Mirrors,
 	}
-	s.monitor.WatchRelabeling(s.relabeling, n.Starved)
+	s.sources.Readers = n
 	return n.Reporter(c).Report
 }
 
@@ -65,7 +65,7 @@ func (s *stack) openRetention(*scope) error {
 	}
 	k := retentionrules.New(opts)
 	s.watchConfig(func(f *config.File) { k.Set(f.RetentionRules()) })
-	s.monitor.WatchRetention(k.Status)
+	s.sources.RetentionRules = k
 	for _, r := range k.Routes(s.cfg.Web.EnableAdminAPI) {
 		s.routes = append(s.routes, route{r.Pattern, r.Handler})
 	}

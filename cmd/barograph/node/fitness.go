@@ -18,7 +18,6 @@ func (n *Node) newFitness() {
 		Disk: n.disk, Dir: n.cfg.Storage.Path, Full: n.monitor.DiskFull,
 		ExitAfter: n.cfg.Cluster.DiskStallTimeout.Or(fitness.DefaultExitAfter), Exit: n.exitStalled, Registerer: n.registry,
 	})
-	n.monitor.WatchFitness(n.fitness)
 }
 
 func (n *Node) shareFitness(c *cluster.Cluster) error {

@@ -28,7 +28,7 @@ func (s *stack) checkMembership(c *scope) error {
 		}
 	}
 	if s.guard.IsUnconfirmed() || s.cfg.Cluster.Name != "" {
-		s.monitor.SetFormerCluster(s.guard.Cluster())
+		s.sources.FormerCluster = new(s.guard.Cluster())
 	}
 	return nil
 }

@@ -53,6 +53,9 @@ type Node struct {
 	registry      prometheus.Registerer
 	gatherer      prometheus.Gatherer
 	monitor       *problems.Monitor
+	sources       problems.Sources // what the monitor reads; only the goroutine that starts the components changes it
+	storageProbe  storage.Probe
+	raftPaused    atomic.Bool
 	disk          *fitness.Disk  // equals cfg.disk
 	directory     *datadir.Guard // lies below disk
 	fitness       *fitness.Monitor
@@ -129,14 +132,13 @@ type registry interface {
 // Run has to follow, since it gives the addresses back.
 func New(cfg Config) (*Node, error) { return newNode(cfg, prometheus.NewRegistry()) }
 
-func newNode(cfg Config, all registry) (_ *Node, err error) {
+func newNode(cfg Config, reg registry) (_ *Node, err error) {
 	if err := cfg.EnsureDefaults(); err != nil {
 		return nil, err
 	}
 	if err := cfg.Validate(); err != nil && cfg.inherited == nil { // Only the web configuration file can have changed since then.
 		return nil, err
 	}
-	reg := problems.NewRegistry(all)
 	discovery := discover.NewMetrics(reg)
 	clock := wallclock.New(cfg.clock)
 	alerts := notify.Options{Clock: clock, UserAgent: "Barograph/" + version.Version, Dial: cfg.dial(), Discovery: discovery, Logger: cfg.Logger, Registerer: reg}
@@ -145,7 +147,7 @@ func newNode(cfg Config, all registry) (_ *Node, err error) {
 		return nil, err
 	}
 	n := &Node{
-		cfg: cfg, logger: cfg.Logger, registry: reg, gatherer: all, started: time.Now().UTC(), memory: cmp.Or(cfg.memory, config.ProcessMemory()), notifier: notifier,
+		cfg: cfg, logger: cfg.Logger, registry: reg, gatherer: reg, started: time.Now().UTC(), memory: cmp.Or(cfg.memory, config.ProcessMemory()), notifier: notifier,
 		clock: clock, discovery: discovery, damages: make(chan storage.DamageInfo, maxDamages),
 	}
 	n.directory = datadir.NewGuard(cfg.disk, cfg.Storage.Path, n.exitReplaced)
@@ -213,18 +215,18 @@ func newNode(cfg Config, all registry) (_ *Node, err error) {
 	n.external = n.externalURL()
 	n.logs = n.newLogs()
 	n.monitor = problems.NewMonitor(problems.Options{
-		Flags: &n.cfg.Flags, FS: cfg.disk, Registry: reg, ExternalURL: n.external.String(), Retention: n.retention.Status, Memory: n.memory,
-		Started: n.started, File: n.file.Load, Standby: n.standbyStatus, TargetFileErrors: discovery.FileErrors, CheckAlertmanagers: notifier.Check, Logger: n.logger,
-		Upgrade: n.upgradeStatus, Clock: clock, ContainerLimit: cfg.ContainerLimit,
+		Flags: &n.cfg.Flags, FS: cfg.disk, ExternalURL: n.external.String(), Memory: n.memory, Started: n.started, Clock: clock, Logger: n.logger, Registerer: reg,
+		File: n.file.Load, Standby: n.standbyStatus, Upgrade: n.upgradeStatus, ContainerLimit: cfg.ContainerLimit, Retention: n.retention, Web: n.web, Trust: n.trust,
+		Admission: n.admission, Discovery: discovery, HTTP: n.metrics.http, Limits: n.limits, Notifier: notifier, QueryLog: n.queryLog,
+		Storage: &n.storageProbe, RaftPaused: &n.raftPaused, OmittedDeltas: n.metrics.omittedDeltas,
 	})
-	n.monitor.WatchQueryLog(n.queryLog.Err)
 	n.newFitness()
-	n.monitor.WatchDiscovery(discovery.Failures)
 	n.newAlertmanager()
-	n.monitor.WatchCertificates(problems.Certificates{Cluster: n.trust, Web: n.web, Clients: n.clientCertificates})
 	n.quitting, n.quit = context.WithCancel(context.Background())
 	n.cfg.LogFeatures(n.logger)
 	n.openAccess(file)
+	n.sources.Fitness, n.sources.Guard = n.fitness, n.guard
+	n.monitor.Watch(n.sources)
 	n.apply(prepared)
 	if loadErr != nil {
 		n.reportReloadFailure(loadErr, automatic)
@@ -280,7 +282,7 @@ func (n *Node) Run(ctx context.Context) error {
 	}
 
 	servers := []*server.Server{srv, grpc}
-	err := runComponents(ctx, n.logger, (&stack{Node: n, servers: servers}).components())
+	err := runComponents(ctx, n.logger, (&stack{Node: n, servers: servers}).components(), func() { n.monitor.Watch(n.sources) })
 	stopAdapting()
 	shutDown(servers) // Again, for the case that the storage did not open.
 	serving.Wait()

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"reflect"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -145,6 +146,21 @@ func TestProblemsOfPushLimits(t *testing.T) {
 			require.Contains(t, r.problem("push-limit-reached").Text, "barograph.push."+key)
 		})
 	}
+}
+
+// The monitor takes a source that is nil for one that the node lacks, so a source that is not wired would hide problems.
+func TestMonitorHasAllSources(t *testing.T) {
+	cfg := testConfig(t, "")
+	cfg.Cluster = clusterOfOne("prod")
+	r := start(t, cfg)
+
+	var missing []string
+	for field, value := range reflect.ValueOf(r.node.sources).Fields() {
+		if value.IsZero() {
+			missing = append(missing, field.Name)
+		}
+	}
+	require.Equal(t, []string{"Alertmanager"}, missing, "the node has no alertmanager.yml")
 }
 
 // A node that is ready is not reported as starting, however briefly it has been ready.

@@ -71,7 +71,7 @@ func (s *stack) runPushes(c *scope) error {
 		s.pushPort.SetJobs(f.Jobs())
 		gateway.Relabel(s.relabeling(), f.ReceiveRules())
 	})
-	s.monitor.WatchPushes(gateway)
+	s.sources.Gateway = gateway
 	s.routes = slices.Concat(s.routes, routes, pushedGroupRoutes(push.Browser{Gateway: gateway, Cluster: shared}))
 
 	c.run(func(ctx context.Context) error {

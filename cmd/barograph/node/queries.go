@@ -42,9 +42,9 @@ func (s *stack) openQueryPath(c *scope) (err error) {
 	}
 	c.onStop(s.engine.Close)
 	s.watchConfig(func(f *config.File) { s.engine.SetBlocks(f.Barograph.BlockedQueries) })
-	s.monitor.WatchQueries(s.engine)
 	s.collector.Follow(gctuner.Queries{Used: s.engine.UsedBytes, MaxBytes: s.engine.MaxBytes(), MaxHeap: s.memory.MaxHeap(opts.MaxMemory)})
 	served := s.apiOptions()
+	s.sources.Engine, s.sources.Regions = s.engine, s.regions
 	served.Admin.Shutdown = c.shutdown
 	served.OnRead, served.Usage = counter.Record, s.reportUsage(counter)
 	queries, err := api.New(served)

@@ -95,7 +95,7 @@ func (s *stack) runRemoteWrite(c *scope) error {
 			})
 		}
 	})
-	s.monitor.WatchRemoteWrite(s.remoteWrite.Overview)
+	s.sources.RemoteWrite = s.remoteWrite
 	c.run(s.remoteWrite.Run)
 	return nil
 }

@@ -73,7 +73,7 @@ func (s *stack) openRules(*scope) (err error) {
 	}
 	s.routes = append(s.routes, s.backtestRoute(r.Ruler))
 	s.ruling.Store(r)
-	s.monitor.WatchRules(r.Ruler, r.ledger)
+	s.sources.Ruler, s.sources.Ledger = r.Ruler, r.ledger
 	r.Apply(s.file.Load().RuleSettings()) // The file may have been reloaded meanwhile.
 	return nil
 }

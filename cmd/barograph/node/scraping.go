@@ -53,7 +53,7 @@ func (s *stack) runScraping(c *scope) error {
 	}
 	s.watchConfig(func(f *config.File) { scraper.Apply(f.Jobs()) })
 	s.scraper.Store(scraper)
-	s.monitor.WatchScrapes(scraper)
+	s.sources.Scraper = scraper
 	c.run(func(ctx context.Context) error {
 		ctx, end := s.untilHandover(ctx)
 		defer end()

@@ -142,7 +142,7 @@ func (s *stack) restoreSnapshot(c *scope, importer *bulk.CatalogImporter) error 
 	if s.role.Promoted != 0 || s.member != nil && origin.ClusterID() == s.clusterID() {
 		return origin.Discard()
 	}
-	s.monitor.WatchSnapshot(origin.Missing)
+	s.sources.Snapshot = origin
 	c.run(func(ctx context.Context) error {
 		origin.Restore(ctx, importer)
 		return nil

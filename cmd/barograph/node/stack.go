@@ -176,7 +176,7 @@ func (s *stack) openStorage(c *scope) (err error) {
 		return err
 	}
 	c.run(s.directory.Run)
-	s.monitor.WatchCollisions(s.db.Colliding)
+	s.sources.Store = s.db
 	if err := s.assumeSnapshotVersion(); err != nil {
 		return err
 	}
@@ -187,7 +187,6 @@ func (s *stack) openStorage(c *scope) (err error) {
 	}
 	if s.cfg.Cluster.Name == "" {
 		s.lastLoss.ObserveStandalone(previousVerdict, s.clock.Now())
-		s.monitor.WatchLostParts(s.db.LostParts)
 		if len(s.db.LostParts()) > 0 {
 			s.lastLoss.Notice(s.clock.Now())
 		}
@@ -217,6 +216,7 @@ func (n *Node) storageOptions() storage.Options {
 	o := storage.Options{
 		FS:               n.cfg.disk,
 		Registerer:       n.registry,
+		Probe:            &n.storageProbe,
 		Events:           n.storageEvents(),
 		Locked:           n.saveRaisedVersion,
 		Clock:            n.clock,
@@ -255,7 +255,7 @@ func (s *stack) openPeers(c *scope) error {
 		if err := s.guard.Save(); err != nil {
 			return err
 		}
-		if s.standalone, err = s.openStandalone(id, s.states, s.standaloneVersion(created), s.registry); err != nil {
+		if s.standalone, err = s.openStandalone(id, s.states, s.standaloneVersion(created), s.registry, &s.raftPaused); err != nil {
 			return err
 		}
 		c.onStop(s.standalone.Close)
@@ -272,7 +272,8 @@ func (s *stack) openPeers(c *scope) error {
 		s.peers, s.member.expired = s.member.cluster, s.states.retention.History
 		s.versioned.Store(new(upgrade.Cluster(s.member.cluster)))
 		s.retention.Announce(s.member.cluster)
-		s.monitor.WatchCluster(s.member.watched())
+		s.sources.Member = *s.member.watched()
+		s.monitor.Watch(s.sources)                             // The next step may take long.
 		if err := s.recordMembership(c.shutdown); err != nil { // The disk may be full.
 			s.logger.Warn("Could not record that this node is a member of its cluster; the next start tries again", "err", err)
 		}
@@ -280,7 +281,7 @@ func (s *stack) openPeers(c *scope) error {
 	if err := s.directory.Pin(raftFolder); err != nil {
 		return err
 	}
-	s.monitor.WatchRaft((*s.versioned.Load()).Group())
+	s.sources.Raft = (*s.versioned.Load()).Group()
 	return s.db.ForgetRestored() // In a cluster, repair has been scheduled for what a snapshot lacks.
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"strings"
+	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -102,10 +103,10 @@ func (n *Node) recordStandaloneStates() {
 }
 
 // openStandalone restores the states of a standalone node.
-func (n *Node) openStandalone(id placement.NodeID, s states, version uint8, reg prometheus.Registerer) (*peers.Standalone, error) {
+func (n *Node) openStandalone(id placement.NodeID, s states, version uint8, reg prometheus.Registerer, paused *atomic.Bool) (*peers.Standalone, error) {
 	standalone, err := peers.OpenStandalone(peers.StandaloneOptions{
 		ID: id, Name: n.cfg.Name, Dir: n.standalonePath(), FS: n.cfg.disk, States: s.byName(), MaxCommandBytes: ruler.MaxCommand,
-		Version: version, Logger: n.logger, Registerer: reg,
+		Version: version, Logger: n.logger, Registerer: reg, Paused: paused,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("the node's rules and alerts in %s (without that folder and the file %s, rule files begin anew and rules of the API are gone): %w",
@@ -128,7 +129,7 @@ func (n *Node) formerStates(id placement.NodeID) (*states, error) {
 	}
 
 	s := newStates()
-	standalone, err := n.openStandalone(id, s, 0, nil)
+	standalone, err := n.openStandalone(id, s, 0, nil, nil)
 	if err != nil {
 		return nil, err
 	}

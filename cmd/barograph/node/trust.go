@@ -2,10 +2,8 @@ package node
 
 import (
 	"errors"
-	"slices"
 
 	"github.com/barograph-db/barograph/cluster/trust"
-	"github.com/barograph-db/barograph/storage/base/secretfile"
 )
 
 // openTrust reads the certificates and keys with which the nodes of a cluster authenticate each other.
@@ -43,13 +41,4 @@ func (n *Node) reloadTrust() error {
 		err = errors.Join(err, c.ReloadKeys())
 	}
 	return err
-}
-
-// clientCertificates returns the certificates that the node presents to other servers.
-func (n *Node) clientCertificates() []secretfile.ClientCertificate {
-	certs := n.file.Load().ClientCertificates()
-	if n.alertmanager != nil {
-		return slices.Concat(certs, n.alertmanager.ClientCertificates())
-	}
-	return certs
 }

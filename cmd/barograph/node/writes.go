@@ -70,6 +70,7 @@ func (s *stack) openWritePath(*scope) error {
 	if s.member != nil {
 		s.member.writer = writer
 	}
+	s.sources.Writer, s.sources.SeriesMemory = writer, memory
 	s.relabelReceived(writer)
 	s.arrivals = newArrivals(s.cfg.Rules, s.clock, s.registry)
 	s.meter = overview.NewMeter()
@@ -128,7 +129,9 @@ func (s *stack) openQuotas() (ingest.Quotas, error) {
 	if m := s.member; m != nil {
 		opts.Placement, opts.Self = m.router.Placement, m.cluster.Self()
 	}
-	return quota.New(opts)
+	quotas, err := quota.New(opts)
+	s.sources.Quotas = quotas
+	return quotas, err
 }
 
 // openElections creates the elections of HA pairs. In a cluster the nodes agree on the results, and a single node saves

@@ -11,7 +11,7 @@ import (
 )
 
 func TestAlarms(t *testing.T) {
-	m := &Monitor{opts: Options{Flags: &config.Flags{Name: "a"}, Standby: func() *cluster.StandbyStatus { return nil }}}
+	m := NewMonitor(Options{Flags: &config.Flags{Name: "a"}, Standby: func() *cluster.StandbyStatus { return nil }})
 	m.list.Store(&[]Problem{
 		{ID: "disk-full", Node: "a", Severity: Critical, Text: "The disk is full.", Mend: "Enlarge it."},
 		{ID: "disk-full", Node: "b", Severity: Critical},
@@ -22,10 +22,10 @@ func TestAlarms(t *testing.T) {
 }
 
 func TestAlarmOfLostSamples(t *testing.T) {
-	m := &Monitor{opts: Options{Flags: &config.Flags{Name: "a"}, Standby: func() *cluster.StandbyStatus { return nil }}}
+	m := NewMonitor(Options{Flags: &config.Flags{Name: "a"}, Standby: func() *cluster.StandbyStatus { return nil }})
 	list := []Problem{
-		{ID: samplesLost, Severity: Warning, Text: "A part is corrupt.", Mend: "Restore a backup."},
-		{ID: samplesLost, Severity: Warning, Text: "So is another."},
+		{ID: samplesLost.id, Severity: Warning, Text: "A part is corrupt.", Mend: "Restore a backup."},
+		{ID: samplesLost.id, Severity: Warning, Text: "So is another."},
 	}
 	m.list.Store(&list)
 	require.Equal(t, []alertmanager.Alarm{{
@@ -33,6 +33,6 @@ func TestAlarmOfLostSamples(t *testing.T) {
 		Advice: "Alerts that depend on those samples may fire or resolve falsely. Restore a backup.",
 	}}, m.Alarms())
 
-	mute(list, []string{samplesLost})
+	mute(list, []string{samplesLost.id})
 	require.Empty(t, m.Alarms())
 }

@@ -1,90 +1,74 @@
 package problems
 
 import (
-	"os"
+	"cmp"
 	"path/filepath"
 	"slices"
 	"time"
 
-	"github.com/barograph-db/barograph/cluster"
-	"github.com/barograph-db/barograph/ingest/push"
-	"github.com/barograph-db/barograph/ingest/scrape"
-	"github.com/barograph-db/barograph/ruler/rules"
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/barograph-db/barograph/cmd/barograph/config"
+	"github.com/barograph-db/barograph/cmd/barograph/retention"
+	"github.com/barograph-db/barograph/cmd/barograph/web/webconfig"
+	"github.com/barograph-db/barograph/ingest/replication/outbox"
+	"github.com/barograph-db/barograph/ruler/alertmanager"
+	"github.com/barograph-db/barograph/storage"
 	"github.com/barograph-db/barograph/storage/base/secretfile"
 )
 
 // checker is the state of Monitor.Run.
 type checker struct {
 	*Monitor
-	joiningSince time.Time // see withoutPremature
-	since        map[cluster.HealthCondition]time.Time
+	state        nodeState
+	since        map[Condition]time.Time // see dated
+	joiningSince time.Time               // see withoutPremature
 	steady       Steady
 	log          changeLog
-	// alertmanagers that did not respond to the last check.
-	alertmanagers []string
-	starvation    starvation
 
-	// The remaining fields are costly to compute, and are kept until the next tick.
-	fresh              bool
-	metrics            metricHistory
-	failingRules       []Rule
-	paused             []string
-	ruleStateFull      bool
-	differingRuleFiles []string
-	targets            int // see nodeState
-	failure            string
-	overlaps           int
-	overlap            string
-	pushUsage          []push.Usage
-	memory             []cluster.HealthCondition
-	clientCertificates map[secretfile.ClientCertificate]clientChain
+	// These inputs of List are read at each tick.
+	rules         ruleSummary
+	keyMismatches counterHistory
+}
+
+func newChecker(m *Monitor) *checker {
+	return &checker{Monitor: m, state: nodeState{Options: &m.opts, monitor: m, isTick: true, conditions: map[string]conditionState{}}}
 }
 
 // check updates this node's conditions and the list.
 func (c *checker) check(now time.Time) {
-	if !c.fresh {
-		c.fresh = true
-		if err := c.metrics.read(now, c.opts.Registry.watched); err != nil {
-			c.opts.Logger.Debug("Could not read all metrics of this node", "err", err)
-		}
-		c.failingRules, c.paused = c.rules.Load().failing(), c.rules.Load().paused()
-		c.ruleStateFull = c.rules.Load().isFull()
-		c.differingRuleFiles = c.rules.Load().differingFiles()
-		c.targets, c.failure = c.failingTargets()
-		c.memory = c.memoryConditions()
-		c.readClientCertificates()
-		if g := c.gateway.Load(); g != nil {
-			c.overlaps, c.overlap = g.Overlaps()
-			groups, bytes := g.Usage()
-			c.pushUsage = []push.Usage{groups, bytes}
-		}
-	}
-	conditions := slices.Concat(c.raftConditions(), c.accessConditions(), conditionsOf(now, c.nodeState()), c.relabelConditions(now), c.startConditions(), c.queryConditions())
-	conditions = append(conditions, c.rules.Load().conditions()...)
-	conditions = slices.Concat(conditions, c.networkConditions(), c.flagConditions(), c.collisionConditions(), c.rescueConditions(), c.memory, c.tlsConditions(), c.restartConditions())
-	conditions = append(conditions, c.invalidTargetConditions()...)
-	conditions = append(conditions, c.failingDiscoveries()...) // Last, since gossip drops what exceeds its limit.
-	own, before := c.dated(now, conditions), c.ownConditions()
+	// Detect what only this node can see. The others hear at once if a condition begins or ends, but not of a new text, since
+	// texts may contain numbers that change all the time.
+	s := &c.state
+	own, before := c.dated(now, s.detect(now)), c.ownConditions()
 	c.conditions.Store(&own)
-	if !slices.EqualFunc(own, before, func(a, b cluster.HealthCondition) bool { return a.ID == b.ID }) { // Texts may contain numbers that change all the time.
+	if !slices.EqualFunc(own, before, func(a, b Condition) bool { return a.ID == b.ID }) {
 		signal(c.conditionsChanged)
+	}
+
+	// Make the list of the whole cluster.
+	if s.isTick {
+		c.rules = summarizeRules(s.Ruler, s.Ledger)
+		c.keyMismatches.update(now, total(from(s.Cluster, Cluster.KeyMismatches)))
 	}
 	list := c.steady.Look(now, c.withoutPremature(now, List(c.known(c.opts.Clock.Now(), own))))
 	mute(list, c.opts.File().Barograph.Problems.Mute)
+
+	// Hand it out. The first self-scrape comes just before the node serves, and must not store what the node was waiting for.
 	c.list.Store(&list)
 	c.log.update(c.opts.Logger, list)
-	if c.Phase() == Serving { // The first self-scrape comes just before, and must not store what the node was waiting for.
+	if c.Phase() == Serving {
 		c.gauge.Set(list)
 	}
 }
 
 // dated adds the time at which each condition first appeared. Its count may have changed since.
-func (c *checker) dated(now time.Time, conditions []cluster.HealthCondition) []cluster.HealthCondition {
+func (c *checker) dated(now time.Time, conditions []Condition) []Condition {
 	before := c.since
-	c.since = make(map[cluster.HealthCondition]time.Time, len(conditions))
+	c.since = make(map[Condition]time.Time, len(conditions))
 	for i := range conditions {
 		s := &conditions[i]
-		key := cluster.HealthCondition{ID: s.ID, Text: s.Text}
+		key := Condition{ID: s.ID, Text: s.Text}
 		since, ok := before[key]
 		if !ok {
 			since = now.UTC().Truncate(time.Second)
@@ -94,146 +78,176 @@ func (c *checker) dated(now time.Time, conditions []cluster.HealthCondition) []c
 	return conditions
 }
 
-// nodeState collects the inputs of conditionsOf.
-func (c *checker) nodeState() *nodeState {
-	o := &c.opts
-	s := &nodeState{
-		phase: c.Phase(), started: o.Started, dir: absolute(o.Flags.Storage.Path), metrics: &c.metrics,
-		process: os.Getpid(), configFile: absolute(o.Flags.ConfigFile), targets: c.targets, failure: c.failure, alertmanagers: c.alertmanagers,
-		sending: c.remoteWrite(), notBuilt: o.File().MissingDiscovery(), targetFiles: o.TargetFileErrors(), overlaps: c.overlaps, overlap: c.overlap,
-		pushUsage: c.pushUsage,
-	}
-	s.unusableLimits = o.File().Users().UnusableLimits()
-	s.settings, s.notificationsOff = c.settingsConditions(), o.File().Barograph.Notifications.Off()
-	if status := c.alertmanager.Load(); status != nil {
-		s.alertmanager, s.alertmanagerFile = (*status)(), absolute(o.Flags.AlertmanagerFile)
-	}
-	if o.Flags.Cluster.Name != "" {
-		s.shards = shardsOfOperator(o.File().Jobs())
-	}
-	if scraper := c.scraper.Load(); scraper != nil {
-		s.duplicates = scraper.Duplicates()
-	}
-	if usage, err := o.FS.GetDiskUsage(s.dir); err == nil {
-		s.disk = usage
-	}
-	if missing := c.missing.Load(); missing != nil {
-		s.missingShards = (*missing)()
-	}
-	if lastError := c.backupError.Load(); lastError != nil {
-		s.backupError = (*lastError)()
-	}
-	s.oldPeers = c.oldPeers.recent()
-	if cause := c.queryLogError.Load(); cause != nil {
-		s.queryLogError = (*cause)()
-	}
-	if why := c.reloadError.Load(); why != nil {
-		s.refused = *why
-	}
-	if m := c.member.Load(); m != nil {
-		s.hintBytes, s.maxHintBytes = m.hintBytes()
-		s.drift = m.Sharing.Drift()
-		if s.phase == Starting {
-			s.waits = m.Cluster.Waits()
-		}
-	}
-	return s
-}
-
-// absolute returns the absolute path, since users run commands in other directories than the node's.
-func absolute(path string) string {
-	if abs, err := filepath.Abs(path); err == nil && path != "" {
-		return abs
-	}
-	return path
-}
-
 // known collects the inputs of List.
-func (c *checker) known(now time.Time, own []cluster.HealthCondition) Known {
-	o, m := &c.opts, c.member.Load()
-	k := Known{Status: c.status(), Standalone: o.Flags.Cluster.Name == "", Admin: o.Flags.Web.EnableAdminAPI, Rules: c.failingRules, Paused: c.paused, Now: now, Started: o.Started}
-	k.RuleStateFull = c.ruleStateFull
-	k.KeysDiffer = len(c.metrics.grew("gossip_key_mismatches_total", time.Now().Add(-2*recently))) > 0
-	k.DifferingRuleFiles = c.differingRuleFiles
-	k.RemoteWrite = c.remoteWrite()
-	k.Replay = c.Replay()
-	k.StorageLoss = c.storageLoss()
-	if lost := c.lostParts.Load(); lost != nil {
-		k.LostParts = (*lost)()
-	}
-	if status := c.retentionStatus.Load(); status != nil && c.Phase() == Serving {
-		k.Retention = (*status)()
+func (c *checker) known(now time.Time, own []Condition) Known {
+	o, isServing, s := &c.opts, c.Phase() == Serving, c.sources.Load()
+	k := Known{
+		Status: c.status(), Standalone: o.Flags.Cluster.Name == "", Admin: o.Flags.Web.EnableAdminAPI, Now: now, Started: o.Started,
+		Rules: c.rules.failing, Paused: c.rules.paused, RuleStateFull: c.rules.isFull, DifferingRuleFiles: c.rules.differingFiles,
+		KeysDiffer:  len(c.keyMismatches.increasedSince(time.Now().Add(-2*recently))) > 0,
+		RemoteWrite: from(s.RemoteWrite, RemoteWrite.Overview), Replay: c.Replay(),
 	}
 	if follow := o.File().Follow(); follow != nil {
-		k.FollowInterval = follow.Interval()
-		k.Archive = follow.Archive
+		k.FollowInterval, k.Archive = follow.Interval(), follow.Archive
 	}
+
+	// In a cluster, repair takes care of what one data directory has lost.
+	if k.Standalone {
+		dir := o.Flags.Storage.Path
+		k.StorageLoss = StorageLoss{Cause: storage.RecordedLoss(o.FS, dir), File: absolute(filepath.Join(dir, storage.LossFile))}
+		k.LostParts = from(s.Store, Store.LostParts)
+	}
+
+	// Gossip is a little behind with this node's own conditions, and has none for a node that is unfit.
 	for i := range k.Status.Nodes {
-		if s := &k.Status.Nodes[i]; s.ID == k.Status.Self {
-			s.Conditions = own // Gossip is a little behind.
+		if n := &k.Status.Nodes[i]; n.ID == k.Status.Self {
+			n.Conditions = own
 		}
 	}
-	c.addUnfit(&k.Status)
+	addUnfit(&k.Status, s.Fitness)
+
 	switch {
-	case m == nil:
+	case s.Cluster == nil:
 		k.Status.Waits = "" // It replays its write-ahead log, as at every start.
-	case c.Phase() == Serving:
-		k.Unanswered, k.Silent = m.unanswered(now), m.Silent()
-		k.DialErrors = m.dialErrors()
-		k.Links = m.Cluster.Links().Links()
-		k.Shortfall = m.Horizon.Shortfall()
-		k.Differences = m.differences()
+	case isServing:
+		k.Unanswered, k.Silent, k.DialErrors = s.unanswered(now), s.Silent(), s.dialErrors()
+		k.Links, k.Shortfall, k.Differences = s.Cluster.Links().Links(), s.Horizon.Shortfall(), s.differences()
 	}
-	if votes := c.backupVotes.Load(); votes != nil && c.Phase() == Serving {
-		k.addBackupVotes((*votes)())
+	if isServing {
+		k.Retention = from(s.RetentionRules, RetentionRules.Status)
+		k.addBackupVotes(from(s.Backup, Backup.Votes))
 	}
-	if m != nil && m.View() != nil { // In any phase, or a node that stops would resolve the alarm.
-		k.Lost = m.View().Lost()
+
+	// Losses are listed in any phase, or a node that stops would resolve the alarm.
+	if s.Cluster != nil && s.View() != nil {
+		k.Lost = s.View().Lost()
 	}
 	return k
 }
 
-// failing returns the rules whose last evaluation failed, on any node. r may be nil.
-func (r *ruleState) failing() (failing []Rule) {
-	if r == nil {
-		return nil
+// withoutPremature leaves out that other nodes are missing while a starting node has had no time to find them.
+func (c *checker) withoutPremature(now time.Time, list []Problem) []Problem {
+	if c.Phase() != Starting || c.sources.Load().Cluster == nil {
+		return list
 	}
-	some := false
-	view, _ := r.ledger.View()
-	for _, g := range view.Groups {
-		for i := range g.Rules {
-			some = some || g.Rules[i].Err != ""
-		}
+	if c.joiningSince.IsZero() {
+		c.joiningSince = now
 	}
-	if !some { // Status is slower: it reads all groups.
-		return nil
+	if now.Sub(c.joiningSince) >= checkInterval {
+		return list
 	}
-	for _, g := range r.ruler.Status() {
-		for i := range g.Rules {
-			if rule := &g.Rules[i]; rule.Err != "" {
-				failing = append(failing, Rule{
-					File: origin(g), Group: rules.Shorten(g.Name), Name: rules.Shorten(rule.Name), Err: rule.Err, MissingRegion: rule.MissingRegion,
-				})
-			}
-		}
-	}
-	return failing
+	return slices.DeleteFunc(list, func(p Problem) bool { return p.ID == nodeDead.id || p.ID == writesFail.id || p.ID == queriesFail.id })
 }
 
-// failingTargets returns the number of targets and the first error if no target of this node can be scraped, else 0.
-func (c *checker) failingTargets() (targets int, failure string) {
-	down, up := c.metrics.lastIncrease("scrape_scrapes_total", "down"), c.metrics.lastIncrease("scrape_scrapes_total", "up")
-	s := c.scraper.Load()
-	if s == nil || !up.Before(down) {
-		return 0, ""
+// nodeState is what conditions are detected from: the components of the node, and the values that several kinds must see alike.
+type nodeState struct {
+	*Options
+	*Sources
+	monitor *Monitor
+	// isTick is set for the first check, and for one in each checkInterval.
+	isTick bool
+	// unreachable are the Alertmanagers that did not respond to the last probe.
+	unreachable []string
+
+	// These are read for each check.
+	now          time.Time
+	phase        Phase
+	file         *config.File
+	dataDir      string
+	disk         vfs.DiskUsage // zero if the file system does not report it
+	retention    retention.Status
+	alertmanager alertmanager.Status
+	web          webconfig.Status
+
+	// These are read at each tick.
+	storage    storage.Health
+	outbox     outbox.Health
+	raftPaused bool
+	backup     backupProgress
+
+	// These last from check to check. history is that of the kind that is being detected.
+	conditions         map[string]conditionState
+	history            counterHistory
+	droppedMetrics     droppedMetrics
+	clientCertificates map[secretfile.ClientCertificate]clientChain
+}
+
+// detect returns the conditions of this node in the order of gossip, without their times.
+func (s *nodeState) detect(now time.Time) (all []Condition) {
+	// The phase is read first, so that a node that serves has all of its sources.
+	s.now, s.phase, s.Sources, s.file = now, s.monitor.Phase(), s.monitor.sources.Load(), s.File()
+	if s.isTick {
+		s.storage, s.outbox, s.raftPaused = s.Storage.Health(), from(s.Outbox, Outbox.Health), s.RaftPaused.Load()
+		s.backup.update(now, from(s.Backup, Backup.Health))
 	}
-	for _, t := range s.Active() {
-		if t.Health != scrape.Down {
-			return 0, ""
-		}
-		if targets++; failure == "" {
-			failure = t.Target.String() + ": " + t.LastError
+	s.retention, s.alertmanager, s.web = s.Retention.Status(), from(s.Alertmanager, Alertmanager.Status), s.Web.Status()
+	s.dataDir, s.disk = absolute(s.Flags.Storage.Path), vfs.DiskUsage{}
+	if usage, err := s.FS.GetDiskUsage(s.dataDir); err == nil {
+		s.disk = usage
+	}
+
+	var found []detection
+	for _, c := range conditions() {
+		found = append(found, c.check(s)...)
+	}
+	slices.SortStableFunc(found, func(a, b detection) int { return cmp.Compare(a.position, b.position) })
+	for _, d := range found {
+		all = append(all, d.Condition)
+	}
+	return all
+}
+
+// How long a condition stays after an event.
+const (
+	// recently is for events that would repeat soon if the problem remained.
+	recently = time.Minute
+	// lately is for rare events.
+	lately = 15 * time.Minute
+	// corruptionWindow is for corrupt files, and for samples that were given up.
+	corruptionWindow = time.Hour
+)
+
+// counts are the values of some counters, by what they count.
+type counts = map[string]float64
+
+// total returns the counts of a single counter.
+func total(value float64) counts { return counts{"": value} }
+
+// counterHistory has the times at which some counters last increased. The zero value is ready for use.
+type counterHistory struct {
+	values    counts
+	increased map[string]time.Time
+}
+
+// update records the current values. A new counter has increased unless it is 0, and one that is gone is forgotten.
+func (h *counterHistory) update(now time.Time, values counts) {
+	increased := make(map[string]time.Time, len(values))
+	for key, value := range values {
+		increased[key] = h.increased[key]
+		if value > h.values[key] {
+			increased[key] = now
 		}
 	}
-	return targets, failure
+	h.values, h.increased = values, increased
+}
+
+// increasedSince returns the sorted keys of the counters that have increased after a time.
+func (h *counterHistory) increasedSince(since time.Time) (keys []string) {
+	for key, at := range h.increased {
+		if at.After(since) {
+			keys = append(keys, key)
+		}
+	}
+	slices.Sort(keys)
+	return keys
+}
+
+// eachIncrease detects a condition for each counter that has increased within a window. Its key is the payload.
+func eachIncrease(window time.Duration) func(*nodeState) []string {
+	return func(s *nodeState) []string { return s.history.increasedSince(s.now.Add(-window)) }
+}
+
+// anyIncrease detects a condition if any counter has increased within a window.
+func anyIncrease(window time.Duration) func(*nodeState) []none {
+	return func(s *nodeState) []none { return when(len(s.history.increasedSince(s.now.Add(-window))) > 0, none{}) }
 }

@@ -26,7 +26,7 @@ func (m *Monitor) health() cluster.NodeHealth {
 		AccessControl: o.File().Users() != nil, ClusterTLS: o.Flags.Cluster.KeyFile != "" || o.Flags.Cluster.TLSCertFile != "",
 		ExternalLabels: describeLabels(o.File().ExternalLabels()),
 	}
-	if r := o.Retention(); !r.Joining {
+	if r := o.Retention.Status(); !r.Joining {
 		h.Retention = r.InForce.Times().String()
 	}
 	if usage, err := o.FS.GetDiskUsage(o.Flags.Storage.Path); err == nil {
@@ -38,15 +38,15 @@ func (m *Monitor) health() cluster.NodeHealth {
 
 // webURL returns the target of links to this node. Its name need not be that of a host.
 func (m *Monitor) webURL() string {
-	flags, member := m.opts.Flags, m.member.Load()
+	flags, own := m.opts.Flags, m.sources.Load().Cluster
 	u, err := url.Parse(m.opts.ExternalURL)
-	if err != nil || flags.Web.ExternalURL != "" || member == nil || u.Scheme == "https" { // A certificate needs the name.
+	if err != nil || flags.Web.ExternalURL != "" || own == nil || u.Scheme == "https" { // A certificate needs the name.
 		return m.opts.ExternalURL
 	}
 
 	host, _, _ := net.SplitHostPort(flags.Web.ListenAddresses[0])
 	if host == "" || net.ParseIP(host).IsUnspecified() {
-		host = member.Cluster.AdvertisedHost()
+		host = own.AdvertisedHost()
 	}
 	if machine, _ := os.Hostname(); flags.Name != machine && host != "" {
 		u.Host = net.JoinHostPort(host, u.Port())
@@ -76,9 +76,9 @@ func memoryInUse() int64 {
 	return used
 }
 
-// PublishHealth publishes the health of this node to the cluster until ctx ends. WatchCluster must have been called.
+// PublishHealth publishes the health of this node to the cluster until ctx ends. The Sources must have their Member.
 func (m *Monitor) PublishHealth(ctx context.Context) error {
-	member, p := m.member.Load(), progress{hints: map[placement.NodeID]*cluster.Pace{}}
+	member, p := &m.sources.Load().Member, progress{hints: map[placement.NodeID]*cluster.Pace{}}
 	tick := time.NewTicker(publishInterval)
 	defer tick.Stop()
 	for {
@@ -123,8 +123,8 @@ func (p *progress) addTo(h *cluster.NodeHealth, m *Member, now time.Time) {
 
 // status returns the status of all nodes as this node sees them, also while it starts. A standalone node is the only one in it.
 func (m *Monitor) status() cluster.Status {
-	if member := m.member.Load(); member != nil {
-		return member.Cluster.Status()
+	if own := m.sources.Load().Cluster; own != nil {
+		return own.Status()
 	}
 	o := &m.opts
 	own := cluster.NodeStatus{

@@ -4,133 +4,162 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/barograph-db/barograph/cluster"
 )
 
 const (
-	// seriesLimitNear has the percentage in use in Count, and in Text the limit: one of the constants below, or userLimit and a name.
-	seriesLimitNear = "series-limit-near"
-	// seriesExceedMemory has in Count the percentage of the memory for series that they need.
-	seriesExceedMemory = "series-exceed-memory"
-	// These two have the budget in Count. The second has the container's limit in Text.
-	memoryBudgetTooSmall = "memory-budget-too-small"
-	memoryBudgetTooLarge = "memory-budget-too-large"
+	// lowMemoryPercent is the percentage of memory in use at which a node reports memory-low.
+	lowMemoryPercent = 90
+	// leastBudget is about what a node takes without any series. A smaller budget is most likely a GOMEMLIMIT without its unit.
+	leastBudget = 32 << 20
+	// seriesLimitPercent is the percentage of a limit in use at which a node reports series-limit-near.
+	seriesLimitPercent = 85
+	// toleratedPercent is the percentage of its memory for series that a node may need. Concurrent requests, and histograms that
+	// gain buckets, take a full node a little further.
+	toleratedPercent = 110
 )
+
+const dropSeries = "Drop series that you do not need: the Cardinality page shows the metrics and labels with the most series."
+
+var memoryLow = &kind{
+	id: "memory-low", severity: Warning, wait: later, linger: later,
+	find: func(l *list) {
+		for _, n := range l.alive {
+			if m := n.Memory; m != nil && percent(m.Used, m.Limit) >= lowMemoryPercent {
+				l.add(Problem{
+					Node: n.Name,
+					Text: fmt.Sprintf("%s uses %d %% of its memory and cannot free it. It will start rejecting queries, and the operating system may kill it.", n.Name, percent(m.Used, m.Limit)),
+					Mend: "Add memory or nodes, or store fewer series: the Cardinality page shows the metrics and labels with the most series.",
+				})
+			}
+		}
+	},
+}
+
+// percent returns how much of a limit is in use. It is 0 if there is no limit, or if it is not known.
+func percent(used, limit int64) int64 {
+	if limit <= 0 {
+		return 0
+	}
+	return 100 * used / limit
+}
+
+var memoryBudgetTooSmall = &condition[int64]{
+	id: "memory-budget-too-small", severity: Warning, position: 790, periodic: true,
+	detect: func(s *nodeState) []int64 { return when(s.Memory > 0 && s.Memory < leastBudget, int64(s.Memory)) },
+	describe: func(_ *list, n *cluster.NodeStatus, budget int64) Problem {
+		return Problem{
+			Text: fmt.Sprintf("%s has a memory budget of only %d bytes, so it is slow, and rejects most writes and queries.", n.Name, budget),
+			Mend: "If you have set GOMEMLIMIT, add its unit, as in 512MiB. Otherwise give the container at least 256 MiB. Then restart the node.",
+		}
+	},
+}
+
+// memoryBudget is the budget of a node and the limit of its container, in bytes.
+type memoryBudget struct{ budget, container int64 }
+
+func (m *memoryBudget) layout() layout { return layout{count: &m.budget, lines: []any{&m.container}} }
+
+var memoryBudgetTooLarge = &condition[memoryBudget]{
+	id: "memory-budget-too-large", severity: Warning, position: 800, periodic: true,
+	detect: func(s *nodeState) []memoryBudget {
+		if s.ContainerLimit == nil || s.Memory < leastBudget {
+			return nil
+		}
+		m := memoryBudget{int64(s.Memory), s.ContainerLimit()}
+		return when(m.container > 0 && m.budget > m.container, m)
+	},
+	describe: func(_ *list, n *cluster.NodeStatus, m memoryBudget) Problem {
+		return Problem{
+			Text: fmt.Sprintf("%s has a memory budget of %s, but its container or machine has only %s, so the operating system may throttle or kill it.",
+				n.Name, size(m.budget), size(m.container)),
+			Mend: "Raise the container's limit, including memory.high. Or set GOMEMLIMIT to 90 % of that limit, and restart the node.",
+		}
+	},
+}
 
 // The limits that reject new series.
 const (
 	countLimit  = "active_series"
 	memoryLimit = "series_memory"
 	labelLimit  = "label_memory"
-	userLimit   = "user "
+	userLimit   = "user " // followed by the name
 )
 
-const (
-	// seriesLimitPercent is the percentage of a limit in use at which a node reports series-limit-near.
-	seriesLimitPercent = 85
-	// leastBudget is about what a node takes without any series. A smaller budget is most likely a GOMEMLIMIT without its unit.
-	leastBudget = 32 << 20
-)
-
-const dropSeries = "Drop series that you do not need: the Cardinality page shows the metrics and labels with the most series."
-
-// memoryConditions returns the conditions of the memory budget, and of the limits on series.
-func (c *checker) memoryConditions() []cluster.HealthCondition {
-	containerLimit := int64(0)
-	if c.opts.ContainerLimit != nil {
-		containerLimit = c.opts.ContainerLimit()
-	}
-	countIsSet := c.opts.File().Barograph.Limits.Options().ActiveSeries != 0
-	return append(budgetConditions(int64(c.opts.Memory), containerLimit), seriesConditions(&c.metrics, countIsSet)...)
+// seriesLimit is the use of one of those limits.
+type seriesLimit struct {
+	name    string
+	percent int64
 }
 
-// budgetConditions checks a memory budget. Both arguments are 0 if they are unknown.
-func budgetConditions(budget, containerLimit int64) []cluster.HealthCondition {
-	switch {
-	case budget > 0 && budget < leastBudget:
-		return []cluster.HealthCondition{{ID: memoryBudgetTooSmall, Count: budget}}
-	case containerLimit > 0 && budget > containerLimit:
-		return []cluster.HealthCondition{{ID: memoryBudgetTooLarge, Count: budget, Text: strconv.FormatInt(containerLimit, 10)}}
+// layout puts the limits on labels and users behind series-exceed-memory.
+func (u *seriesLimit) layout() layout {
+	fields := layout{count: &u.percent, lines: []any{&u.name}}
+	if u.name != countLimit && u.name != memoryLimit {
+		fields.offset = 2
 	}
-	return nil
+	return fields
 }
 
-// seriesConditions returns the conditions of the limits that reject new series. If the configuration sets their number, the
-// memory does not limit them.
-func seriesConditions(m *metricHistory, countIsSet bool) (conditions []cluster.HealthCondition) {
-	percent := func(used, limit, labels string) int64 {
-		if m.value(limit, labels) <= 0 { // The write path is not open yet, or the memory is unknown.
-			return 0
+// seriesMemory returns the percentages of the memory for series and for labels that are needed. They are 0 until the write path is open.
+func (s *nodeState) seriesMemory() (series, labels int64) {
+	if s.SeriesMemory == nil {
+		return 0, 0
+	}
+	ofSeries, ofLabels := s.SeriesMemory.Usage()
+	return percent(ofSeries.Used, ofSeries.Limit), percent(ofLabels.Used, ofLabels.Limit)
+}
+
+var seriesLimitNear = &condition[seriesLimit]{
+	id: "series-limit-near", severity: Warning, linger: later, position: 810, periodic: true,
+	detect: func(s *nodeState) []seriesLimit {
+		// The default number of series follows from the memory, so only the one that will be reached first is reported. If the
+		// configuration sets the number, the memory does not limit them.
+		memory, labels := s.seriesMemory()
+		first := seriesLimit{countLimit, percent(int64(s.storage.ActiveSeries), int64(s.Limits.Options().ActiveSeries))}
+		if memory > first.percent && s.file.Barograph.Limits.Options().ActiveSeries == 0 {
+			first = seriesLimit{memoryLimit, memory}
 		}
-		return int64(100 * m.value(used, labels) / m.value(limit, labels))
-	}
-	warn := func(limit string, percent int64) {
-		if percent >= seriesLimitPercent {
-			conditions = append(conditions, cluster.HealthCondition{ID: seriesLimitNear, Count: percent, Text: limit})
+
+		all := []seriesLimit{first, {labelLimit, labels}}
+		users := from(s.Quotas, Quotas.Usage)
+		for _, name := range slices.Sorted(maps.Keys(users)) {
+			all = append(all, seriesLimit{userLimit + name, percent(int64(users[name].Series), int64(users[name].Limit))})
 		}
-	}
-
-	// The default number follows from the memory, so only the one that will be reached first is reported.
-	count := percent("head_series", "limit_active_series", "")
-	memory := percent("limit_series_memory_needed_bytes", "limit_series_memory_bytes", "")
-	if memory > count && !countIsSet {
-		warn(memoryLimit, memory)
-	} else {
-		warn(countLimit, count)
-	}
-	const toleratedPercent = 110 // Concurrent requests, and histograms that gain buckets, take a full node a little further.
-	if memory > toleratedPercent {
-		conditions = append(conditions, cluster.HealthCondition{ID: seriesExceedMemory, Count: memory})
-	}
-
-	warn(labelLimit, percent("limit_label_memory_used_bytes", "limit_label_memory_bytes", ""))
-	for _, user := range slices.Sorted(maps.Keys(m.series("quota_active_series_limit"))) {
-		warn(userLimit+user, percent("quota_active_series", "quota_active_series_limit", user))
-	}
-	return conditions
+		return slices.DeleteFunc(all, func(u seriesLimit) bool { return u.percent < seriesLimitPercent })
+	},
+	describe: func(_ *list, n *cluster.NodeStatus, u seriesLimit) Problem {
+		limit, rejected, remedy := "barograph.limits.active_series", "new series", "add memory or nodes, and raise the limit if you have set it"
+		user, isUser := strings.CutPrefix(u.name, userLimit)
+		switch {
+		case isUser:
+			limit, rejected, remedy = fmt.Sprintf("its share of limits.active_series of the user %q", user), "new series of that user", "raise the limit"
+		case u.name == memoryLimit:
+			limit, remedy = "its memory for series", "lower the resolution of native histograms, or add memory or nodes"
+		case u.name == labelLimit:
+			limit, rejected, remedy = "its memory for labels", "new series with more than 1 KiB of labels", "drop long labels, or add memory or nodes"
+		}
+		return Problem{
+			about: u.name,
+			Text:  fmt.Sprintf("%s uses %d %% of %s. At the limit, %s are rejected.", n.Name, u.percent, limit, rejected),
+			Mend:  fmt.Sprintf("%s Or %s.", dropSeries, remedy),
+		}
+	},
 }
 
-func describeSeriesLimitNear(_ *list, n *cluster.NodeStatus, s Condition) Problem {
-	limit, rejected, remedy := "barograph.limits.active_series", "new series", "add memory or nodes, and raise the limit if you have set it"
-	user, isUser := strings.CutPrefix(s.Text, userLimit)
-	switch {
-	case isUser:
-		limit, rejected, remedy = fmt.Sprintf("its share of limits.active_series of the user %q", user), "new series of that user", "raise the limit"
-	case s.Text == memoryLimit:
-		limit, remedy = "its memory for series", "lower the resolution of native histograms, or add memory or nodes"
-	case s.Text == labelLimit:
-		limit, rejected, remedy = "its memory for labels", "new series with more than 1 KiB of labels", "drop long labels, or add memory or nodes"
-	}
-	return Problem{
-		about: s.Text,
-		Text:  fmt.Sprintf("%s uses %d %% of %s. At the limit, %s are rejected.", n.Name, s.Count, limit, rejected),
-		Mend:  fmt.Sprintf("%s Or %s.", dropSeries, remedy),
-	}
-}
-
-func describeSeriesExceedMemory(_ *list, n *cluster.NodeStatus, s Condition) Problem {
-	return Problem{
-		Text: fmt.Sprintf("The series of %s need %d %% of its memory for series, so the operating system may kill it.", n.Name, s.Count),
-		Mend: "Give the node as much memory as the other replicas have, or more. If you have set barograph.limits.active_series, " +
-			"remove it, so that the node accepts only the series that fit. " + dropSeries,
-	}
-}
-
-func describeMemoryBudgetTooSmall(_ *list, n *cluster.NodeStatus, s Condition) Problem {
-	return Problem{
-		Text: fmt.Sprintf("%s has a memory budget of only %d bytes, so it is slow, and rejects most writes and queries.", n.Name, s.Count),
-		Mend: "If you have set GOMEMLIMIT, add its unit, as in 512MiB. Otherwise give the container at least 256 MiB. Then restart the node.",
-	}
-}
-
-func describeMemoryBudgetTooLarge(_ *list, n *cluster.NodeStatus, s Condition) Problem {
-	limit, _ := strconv.ParseInt(s.Text, 10, 64) // budgetConditions has formatted it.
-	return Problem{
-		Text: fmt.Sprintf("%s has a memory budget of %s, but its container or machine has only %s, so the operating system may throttle or kill it.",
-			n.Name, size(s.Count), size(limit)),
-		Mend: "Raise the container's limit, including memory.high. Or set GOMEMLIMIT to 90 % of that limit, and restart the node.",
-	}
+var seriesExceedMemory = &condition[int64]{
+	id: "series-exceed-memory", severity: Warning, linger: later, position: 811, periodic: true,
+	detect: func(s *nodeState) []int64 {
+		needed, _ := s.seriesMemory()
+		return when(needed > toleratedPercent, needed)
+	},
+	describe: func(_ *list, n *cluster.NodeStatus, needed int64) Problem {
+		return Problem{
+			Text: fmt.Sprintf("The series of %s need %d %% of its memory for series, so the operating system may kill it.", n.Name, needed),
+			Mend: "Give the node as much memory as the other replicas have, or more. If you have set barograph.limits.active_series, " +
+				"remove it, so that the node accepts only the series that fit. " + dropSeries,
+		}
+	},
 }

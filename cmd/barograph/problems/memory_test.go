@@ -1,19 +1,19 @@
 package problems
 
 import (
-	"math"
+	"cmp"
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/cmd/barograph/config"
+	"github.com/barograph-db/barograph/ingest/limit"
 )
 
 // textsOf returns the problems of a node with these conditions.
-func textsOf(t *testing.T, conditions []cluster.HealthCondition) (texts []string) {
-	k := three()
-	k.Status.Nodes[1].Conditions = conditions
-	for _, p := range List(k) {
+func textsOf(t *testing.T, conditions []Condition) (texts []string) {
+	for _, p := range List(reporting(conditions...)) {
 		require.Equal(t, Warning, p.Severity)
 		require.NotEmpty(t, p.Mend)
 		texts = append(texts, p.ID+": "+p.Text)
@@ -24,7 +24,7 @@ func textsOf(t *testing.T, conditions []cluster.HealthCondition) (texts []string
 func TestLimitsOnSeries(t *testing.T) {
 	const newSeries = " At the limit, new series are rejected."
 	for name, c := range map[string]struct {
-		series, limit, needed, labels, ofUser float64
+		series, limit, needed, labels, ofUser int
 		want                                  []string
 	}{
 		"below 85 %": {series: 84, needed: 84, labels: 84, ofUser: 84},
@@ -39,17 +39,18 @@ func TestLimitsOnSeries(t *testing.T) {
 			`series-limit-near: n2 uses 85 % of its share of limits.active_series of the user "team". At the limit, new series of that user are rejected.`,
 		}},
 		"an explicit limit that fits": {series: 200, limit: 1000, needed: 100},
-		"no limit": {series: 200, limit: math.Inf(1), needed: 150, want: []string{
+		"no limit": {series: 200, limit: -1, needed: 150, want: []string{
 			"series-exceed-memory: The series of n2 need 150 % of its memory for series, so the operating system may kill it.",
 		}},
 	} {
-		metrics := &metricHistory{values: map[seriesKey]float64{
-			{"head_series", ""}: c.series, {"limit_active_series", ""}: max(c.limit, 100),
-			{"limit_series_memory_needed_bytes", ""}: c.needed, {"limit_series_memory_bytes", ""}: 100,
-			{"limit_label_memory_used_bytes", ""}: c.labels, {"limit_label_memory_bytes", ""}: 100,
-			{"quota_active_series", "team"}: c.ofUser, {"quota_active_series_limit", "team"}: 100,
-		}}
-		require.Equal(t, c.want, textsOf(t, seriesConditions(metrics, c.limit != 0)), name)
+		n := newFakeNode(t)
+		if c.limit != 0 {
+			n.configure(fmt.Sprintf("barograph: {limits: {active_series: %d}}", c.limit), nil)
+		}
+		n.storage.health.ActiveSeries, n.limits.options.ActiveSeries = c.series, cmp.Or(c.limit, 100)
+		n.seriesMemory = fakeSeriesMemory{series: limit.Usage{Used: int64(c.needed), Limit: 100}, labels: limit.Usage{Used: int64(c.labels), Limit: 100}}
+		n.quotas = fakeQuotas{"team": {Series: c.ofUser, Limit: 100}}
+		require.Equal(t, c.want, textsOf(t, n.conditions(now)), name)
 	}
 }
 
@@ -69,6 +70,8 @@ func TestMemoryBudget(t *testing.T) {
 			"memory-budget-too-large: n2 has a memory budget of 512MiB, but its container or machine has only 256MiB, so the operating system may throttle or kill it.",
 		}},
 	} {
-		require.Equal(t, c.want, textsOf(t, budgetConditions(c.budget, c.container)), name)
+		n := newFakeNode(t)
+		n.memory, n.containerLimit = config.Memory(c.budget), c.container
+		require.Equal(t, c.want, textsOf(t, n.conditions(now)), name)
 	}
 }

@@ -2,30 +2,21 @@ package problems
 
 import (
 	"context"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/barograph-db/barograph/cluster"
-	"github.com/barograph-db/barograph/cluster/backup"
-	"github.com/barograph-db/barograph/cluster/consensus"
-	"github.com/barograph-db/barograph/cluster/discover"
-	"github.com/barograph-db/barograph/cluster/fitness"
-	"github.com/barograph-db/barograph/cluster/retentionrules"
-	"github.com/barograph-db/barograph/cmd/barograph/web/access"
-	"github.com/barograph-db/barograph/ingest/push"
-	"github.com/barograph-db/barograph/ingest/remotewrite/sender"
-	"github.com/barograph-db/barograph/ingest/scrape"
-	"github.com/barograph-db/barograph/querier"
-	"github.com/barograph-db/barograph/ruler"
-	"github.com/barograph-db/barograph/ruler/alertmanager"
-	"github.com/barograph-db/barograph/ruler/ledger"
+	"github.com/barograph-db/barograph/querier/api"
 	"github.com/barograph-db/barograph/storage"
-	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/base/envelope"
 )
 
 const (
-	// checkInterval is the time between two reads of the node's metrics, each followed by a search for problems.
+	// checkInterval is the time between two ticks. At a tick, a check also reads the counters, and whatever else is costly.
 	checkInterval = 5 * time.Second
 	// refreshTimeout is how long a reader waits for a new list before it gets the last one.
 	refreshTimeout = 250 * time.Millisecond
@@ -33,47 +24,42 @@ const (
 	// failed alerts show that one is unreachable.
 	alertmanagerInterval = 10 * time.Second
 	readerTimeout        = 20 * time.Second
+	// replayLogInterval is the time between two lines about the progress of a replay.
+	replayLogInterval = 10 * time.Second
+	// maxOldPeers limits how many sites and regions a node reports as too old, since they choose their own names.
+	maxOldPeers = 8
 )
 
-// Monitor keeps the list of problems up to date. Readers get it even while the node starts or hangs. The node hands it each
-// part once that is built.
+// Phase is a phase of a node's life.
+type Phase int32
+
+// The phases, in their order.
+const (
+	Starting Phase = iota
+	Serving
+	Stopping
+)
+
+// Monitor keeps the list of problems up to date. Readers get it even while the node starts or hangs.
 type Monitor struct {
-	opts  Options
-	gauge *Gauge
+	opts    Options
+	gauge   *Gauge
+	sources atomic.Pointer[Sources]
 
-	phase         atomic.Int32
-	reloadError   atomic.Pointer[string] // nil if the last reload succeeded
-	guard         atomic.Pointer[access.Guard]
-	restartKeys   atomic.Pointer[string]
-	scopesError   atomic.Pointer[error]  // of the last attempt to record the scopes
-	member        atomic.Pointer[Member] // nil on a standalone node
-	raft          atomic.Pointer[consensus.Group]
-	fitness       atomic.Pointer[fitness.Monitor]
-	scraper       atomic.Pointer[scrape.Scraper]
-	discovery     atomic.Pointer[func() []discover.Failure]
-	gateway       atomic.Pointer[push.Gateway]
-	rules         atomic.Pointer[ruleState]
-	missing       atomic.Pointer[func() string]
-	backupError   atomic.Pointer[func() string]
-	backupVotes   atomic.Pointer[func() backup.Votes]
-	engine        atomic.Pointer[querier.Engine]
-	lostParts     atomic.Pointer[func() []storage.LostPart]
-	formerCluster atomic.Pointer[string]
-	colliding     atomic.Pointer[func() (series.Labels, bool)]
-	queryLogError atomic.Pointer[func() error]
-	certificates  atomic.Pointer[Certificates]
-	oldPeers      oldPeers
-
-	alertmanager      atomic.Pointer[func() alertmanager.Status]
-	remoteWriteStatus atomic.Pointer[func() sender.Overview]
-	retentionStatus   atomic.Pointer[func() retentionrules.Status]
-	relabel           atomic.Pointer[relabelState]
-
+	// The node reports these, since no component keeps them.
+	phase        atomic.Int32
+	reloadError  atomic.Pointer[string] // nil if the last reload succeeded
+	restartKeys  atomic.Pointer[string]
+	scopesError  atomic.Pointer[error] // of the last attempt to record the scopes
 	replay       atomic.Pointer[storage.ReplayProgress]
 	replayLogged time.Time
 	startTook    atomic.Int64 // in nanoseconds; 0 until the replay has ended
+	oldPeers     struct {
+		sync.Mutex
+		refused map[string]time.Time // when each was last refused
+	}
 
-	conditions atomic.Pointer[[]cluster.HealthCondition] // detected by this node, and published to the others
+	conditions atomic.Pointer[[]Condition] // detected by this node, and published to the others
 	list       atomic.Pointer[[]Problem]
 
 	conditionsChanged chan struct{}
@@ -81,18 +67,22 @@ type Monitor struct {
 	readers           chan chan struct{} // a reader sends a channel, which is closed when the list is up to date
 }
 
-type ruleState struct {
-	ruler  *ruler.Ruler
-	ledger *ledger.State
-}
-
 // NewMonitor returns the Monitor of a node that is starting.
 func NewMonitor(opts Options) *Monitor {
-	return &Monitor{
-		opts: opts, gauge: NewGauge(opts.Registry),
+	m := &Monitor{
+		opts: opts, gauge: NewGauge(opts.Registerer),
 		conditionsChanged: make(chan struct{}, 1), phaseChanged: make(chan struct{}, 1), readers: make(chan chan struct{}),
 	}
+	m.oldPeers.refused = map[string]time.Time{}
+	m.Watch(Sources{})
+	return m
 }
+
+// Watch replaces the components that the Monitor reads. The node calls it again whenever it has built more of them.
+func (m *Monitor) Watch(s Sources) { m.sources.Store(&s) }
+
+// Gauge returns the metric that exports the list.
+func (m *Monitor) Gauge() *Gauge { return m.gauge }
 
 // Phase returns the phase of the node.
 func (m *Monitor) Phase() Phase { return Phase(m.phase.Load()) }
@@ -112,81 +102,101 @@ func (m *Monitor) SetReloadError(err error) {
 	m.reloadError.Store(new(err.Error()))
 }
 
-// WatchAccess adds the problems of a node that refuses clients because it has no users.
-func (m *Monitor) WatchAccess(g *access.Guard) { m.guard.Store(g) }
+// ReloadFailed reports whether the last reload of the configuration failed.
+func (m *Monitor) ReloadFailed() bool { return m.reloadError.Load() != nil }
+
+// SetRestartNeeded records the keys that have changed since the start, but apply only at a start.
+func (m *Monitor) SetRestartNeeded(keys []string) { m.restartKeys.Store(new(strings.Join(keys, ", "))) }
+
+// RestartNeeded returns those keys as a text, which is empty if there are none.
+func (m *Monitor) RestartNeeded() string {
+	if keys := m.restartKeys.Load(); keys != nil {
+		return *keys
+	}
+	return ""
+}
 
 // SetScopesError records the outcome of an attempt to write the users' scopes to the data directory.
 func (m *Monitor) SetScopesError(err error) { m.scopesError.Store(&err) }
 
-// ReloadFailed reports whether the last reload of the configuration failed.
-func (m *Monitor) ReloadFailed() bool { return m.reloadError.Load() != nil }
+// SetReplay records the progress of the replay, and logs it now and then. It must not be called concurrently.
+func (m *Monitor) SetReplay(r storage.ReplayProgress) {
+	m.replay.Store(&r)
+	if now := time.Now(); now.Sub(m.replayLogged) >= replayLogInterval {
+		m.replayLogged = now
+		m.opts.Logger.Info("Replaying the write-ahead log", "percent", r.Percent, "remaining", r.Remaining)
+	}
+}
 
-// WatchCluster adds the problems of the node's cluster.
-func (m *Monitor) WatchCluster(member *Member) { m.member.Store(member) }
+// EndReplay records that the replay is over. Only now can the node join its cluster, so it has been away for at least this long.
+func (m *Monitor) EndReplay() {
+	m.replay.Store(nil)
+	m.startTook.Store(int64(time.Since(m.opts.Started)))
+}
 
-// WatchScrapes adds the problems of scrape targets.
-func (m *Monitor) WatchScrapes(s *scrape.Scraper) { m.scraper.Store(s) }
+// Replay returns the progress of the replay. It is nil afterwards, and until there is an estimate.
+func (m *Monitor) Replay() *storage.ReplayProgress { return m.replay.Load() }
 
-// WatchPushes adds the problems of pushed groups.
-func (m *Monitor) WatchPushes(g *push.Gateway) { m.gateway.Store(g) }
+// NoteOldPeer reports a site or a region that has just been refused because of its release.
+func (m *Monitor) NoteOldPeer(peer string) {
+	o := &m.oldPeers
+	o.Lock()
+	defer o.Unlock()
+	if _, known := o.refused[peer]; known || len(o.refused) < maxOldPeers {
+		o.refused[peer] = time.Now()
+	}
+}
 
-// WatchRules adds the problems of rules.
-func (m *Monitor) WatchRules(r *ruler.Ruler, l *ledger.State) { m.rules.Store(&ruleState{r, l}) }
-
-// WatchSnapshot adds the problem of a node that was started on an incomplete snapshot. The function names the shards that it
-// lacks, and returns "" if there are none.
-func (m *Monitor) WatchSnapshot(missing func() string) { m.missing.Store(&missing) }
-
-// WatchBackups lets the problem backup-late name its cause. The function returns the error of the last backup round, or ""
-// if it succeeded. It must not block.
-func (m *Monitor) WatchBackups(lastError func() string) { m.backupError.Store(&lastError) }
-
-// WatchBackupVotes adds the problems of the backup's settings. The function must not block.
-func (m *Monitor) WatchBackupVotes(votes func() backup.Votes) { m.backupVotes.Store(&votes) }
-
-// WatchQueryLog adds the problem of a query log that loses lines. The function returns the cause, or nil. It must not block.
-func (m *Monitor) WatchQueryLog(cause func() error) { m.queryLogError.Store(&cause) }
-
-// Gauge returns the metric that exports the list.
-func (m *Monitor) Gauge() *Gauge { return m.gauge }
+// recentOldPeers returns the peers that have been refused lately, and forgets the others.
+func (m *Monitor) recentOldPeers() []string {
+	o := &m.oldPeers
+	o.Lock()
+	defer o.Unlock()
+	maps.DeleteFunc(o.refused, func(_ string, at time.Time) bool { return time.Since(at) > lately })
+	return slices.Sorted(maps.Keys(o.refused))
+}
 
 // Run searches for problems until ctx ends: at an interval, when the node's phase changes, and when a client reads the list.
 func (m *Monitor) Run(ctx context.Context) {
-	c := checker{Monitor: m}
-	var checks sync.WaitGroup
-	defer checks.Wait()
+	c := newChecker(m)
+	var probes sync.WaitGroup
+	defer probes.Wait()
 	tick := time.NewTicker(checkInterval)
 	defer tick.Stop()
 	unreachable := make(chan []string, 1)
-	var lastRead, lastChecked time.Time
+	var lastRead, lastProbed time.Time
 	var reader chan struct{}
 	for {
+		// Alertmanagers are probed in the background, since one that does not respond must not delay the list.
 		now := time.Now()
 		if now.Sub(lastRead).Abs() >= readerTimeout {
-			c.alertmanagers = nil
-		} else if now.Sub(lastChecked).Abs() >= alertmanagerInterval {
-			lastChecked = now
-			checks.Go(func() {
+			c.state.unreachable = nil
+		} else if now.Sub(lastProbed).Abs() >= alertmanagerInterval {
+			lastProbed = now
+			probes.Go(func() {
 				select {
-				case unreachable <- m.opts.CheckAlertmanagers(ctx):
+				case unreachable <- m.opts.Notifier.Check(ctx):
 				case <-ctx.Done():
 				}
 			})
 		}
+
 		c.check(now)
 		if reader != nil {
 			close(reader)
 			reader = nil
 		}
+
+		c.state.isTick = false
 		select {
 		case <-ctx.Done():
 			return
-		case c.alertmanagers = <-unreachable:
+		case c.state.unreachable = <-unreachable:
 		case reader = <-m.readers:
 			lastRead = time.Now()
 		case <-m.phaseChanged:
 		case <-tick.C:
-			c.fresh = false
+			c.state.isTick = true
 		}
 	}
 }
@@ -206,7 +216,7 @@ func (m *Monitor) refresh() {
 	}
 }
 
-func (m *Monitor) ownConditions() []cluster.HealthCondition {
+func (m *Monitor) ownConditions() []Condition {
 	if list := m.conditions.Load(); list != nil {
 		return *list
 	}
@@ -220,3 +230,50 @@ func signal(c chan struct{}) {
 	default:
 	}
 }
+
+// problems returns the list, with commands for a URL of this node.
+func (m *Monitor) problems(url string) []Problem {
+	m.refresh()
+	list := []Problem{}
+	if found := m.list.Load(); found != nil {
+		for _, p := range *found {
+			list = append(list, p.At(url))
+		}
+	}
+	return list
+}
+
+// urlFor returns the URL of this node for the client of a request: --web.external-url, or the address that the client has used.
+func (m *Monitor) urlFor(r *http.Request) string {
+	switch {
+	case m.opts.Flags.Web.ExternalURL != "":
+		return m.opts.ExternalURL
+	case r.TLS != nil:
+		return "https://" + r.Host
+	}
+	return "http://" + r.Host
+}
+
+// ServeProblems serves /api/v1/status/problems.
+func (m *Monitor) ServeProblems(w http.ResponseWriter, r *http.Request) {
+	envelope.Respond(w, struct {
+		Problems []Problem `json:"problems"`
+	}{m.problems(m.urlFor(r))})
+}
+
+// Notifications returns the list in Prometheus' format.
+func (m *Monitor) Notifications() []api.Notification {
+	list := []api.Notification{}
+	for _, p := range m.problems(m.opts.ExternalURL) {
+		list = append(list, api.Notification{Text: strings.TrimSpace(p.Text + " " + p.Mend + " " + p.Command), Date: p.Since, Active: true})
+	}
+	return list
+}
+
+// ServeNotifications serves /api/v1/notifications while the node starts and has no query API yet.
+func (m *Monitor) ServeNotifications(w http.ResponseWriter, _ *http.Request) {
+	envelope.Respond(w, m.Notifications())
+}
+
+// ServeNodes serves /api/v1/status/nodes.
+func (m *Monitor) ServeNodes(w http.ResponseWriter, _ *http.Request) { envelope.Respond(w, m.status()) }

@@ -44,16 +44,18 @@ func TestRemoteWrite(t *testing.T) {
 }
 
 func TestUnusableDestinations(t *testing.T) {
-	own := sender.Overview{Destinations: []sender.Status{{ID: "good", State: sender.Sending}, {ID: "central", State: sender.Unusable, Error: "no such file"}}}
+	n := newFakeNode(t)
+	own := &n.parts.remoteWrite
+	*own = sender.Overview{Destinations: []sender.Status{{ID: "good", State: sender.Sending}, {ID: "central", State: sender.Unusable, Error: "no such file"}}}
 	k := three()
-	k.Status.Nodes[1].Conditions, k.Status.Nodes[2].Conditions = remoteWriteConditions(own), remoteWriteConditions(own)
+	k.Status.Nodes[1].Conditions, k.Status.Nodes[2].Conditions = n.conditions(now), n.conditions(now)
 	require.Equal(t, []string{"warning remote-write-unusable "}, ids(k))
 	require.Contains(t, text(List(k)), `The entry "central" of remote_write is left out on n2 and n3: no such file.`)
 
 	for i := range 50 {
 		own.Destinations = append(own.Destinations, sender.Status{ID: fmt.Sprint(i, strings.Repeat("ü", 200)), State: sender.Unusable, Error: "a typo"})
 	}
-	k.Status.Nodes[0].Conditions = remoteWriteConditions(own)
+	k.Status.Nodes[0].Conditions = n.conditions(now)
 	require.Len(t, List(k), maxUnusable)
 	require.Contains(t, text(List(k)), "ü…\" of remote_write is left out on n1: a typo. In all, 51 entries")
 }

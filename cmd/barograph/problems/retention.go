@@ -6,121 +6,210 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/cluster/retentionrules"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/retention"
 )
 
-// The conditions of the general retention. The first line of their Text is the retention in force.
-const (
-	retentionRecorded    = "retention-recorded"
-	retentionSizeReached = "retention-size-reached"
-	// The second line of these is the value that the settings ask for.
-	retentionUnconfirmed  = "retention-unconfirmed"
-	retentionNeedsRestart = "retention-needs-restart"
-	// retentionShortened has the days that will go in a third line. Count: the minutes that are left.
-	retentionShortened = "retention-shortened"
-	// The second line of retentionInvalid is the error.
-	retentionInvalid = "retention-invalid"
-)
+// retentionDetail is the general retention in force, and what a kind has to say besides.
+type retentionDetail struct{ inForce, detail string }
 
-// retentionConditions returns the differences between the settings and the retention in force.
-func retentionConditions(s retention.Status) (all []cluster.HealthCondition) {
-	add := func(id, detail string, count int64) {
-		all = append(all, cluster.HealthCondition{ID: id, Text: s.InForce.String() + "\n" + detail, Count: count})
-	}
-	if s.Recorded {
-		add(retentionRecorded, "", 0)
-	}
-	if s.SizeReached {
-		add(retentionSizeReached, "", 0)
-	}
-	if p := s.Pending; p != nil {
+func (r *retentionDetail) layout() layout { return layout{lines: []any{&r.inForce, &r.detail}} }
+
+// retentionIf returns a payload if a condition holds.
+func (s *nodeState) retentionIf(holds bool, detail string) []retentionDetail {
+	return when(holds, retentionDetail{s.retention.InForce.String(), detail})
+}
+
+var retentionRecorded = &condition[retentionDetail]{
+	id: "retention-recorded", severity: Warning, position: 160,
+	detect: func(s *nodeState) []retentionDetail { return s.retentionIf(s.retention.Recorded, "") },
+	describe: func(_ *list, n *cluster.NodeStatus, r retentionDetail) Problem {
+		p := Problem{
+			Text: fmt.Sprintf("%s keeps samples for %s, as its data directory records, although its flags and configuration leave out all or part of that.", n.Name, r.inForce),
+			Mend: "Set the retention with --storage.retention and --storage.retention-size, or in barograph.retention. A size of 0 lifts the limit. " +
+				"To give up a tier, repeat the retention without it in --storage.retention-confirm.",
+		}
+		if r.inForce == config.UnlimitedRetention.String() {
+			p.Text = n.Name + " has no retention setting, and its data may be meant to stay for longer than the default. It deletes nothing, so its disk will fill up."
+			p.Mend = "Set --storage.retention or barograph.retention.time, and restart the node."
+		}
+		return p
+	},
+}
+
+var retentionSizeReached = &condition[retentionDetail]{
+	id: "retention-size-reached", severity: Warning, position: 170,
+	detect: func(s *nodeState) []retentionDetail { return s.retentionIf(s.retention.SizeReached, "") },
+	describe: func(_ *list, n *cluster.NodeStatus, r retentionDetail) Problem {
+		return Problem{
+			Text: fmt.Sprintf("%s keeps samples for %s, and has reached that size. It has begun to delete days that are within the retention time.", n.Name, r.inForce),
+			Mend: "Check the size and its unit, and raise it to keep more. If it is right, this problem ends after a day.",
+		}
+	},
+}
+
+// The detail of retentionUnconfirmed and retentionNeedsRestart is the value that the settings ask for.
+
+var retentionUnconfirmed = &condition[retentionDetail]{
+	id: "retention-unconfirmed", severity: Warning, position: 190,
+	detect: func(s *nodeState) []retentionDetail {
+		wanted := s.retention.Unconfirmed.String()
+		return s.retentionIf(wanted != "", wanted)
+	},
+	describe: func(_ *list, n *cluster.NodeStatus, r retentionDetail) Problem {
+		p := Problem{
+			Text: fmt.Sprintf("%s keeps samples for %s, although its settings say %s. An earlier release has ignored that value, another "+
+				"setting has overridden it, or it is a size below half of the data, or a tenth of the previous limit. So it deletes nothing until it is confirmed.", n.Name, r.inForce, r.detail),
+			Mend: fmt.Sprintf("To apply it, restart the node with --storage.retention-confirm=%s. Otherwise correct it, or restore the setting that overrode it.", r.detail),
+		}
+		if strings.HasPrefix(n.Software, "0.4.") { // That release lacks the flag.
+			p.Mend = "Upgrade the node, and then confirm or correct storage.tsdb.retention."
+		}
+		return p
+	},
+}
+
+var retentionNeedsRestart = &condition[retentionDetail]{
+	id: "retention-needs-restart", severity: Warning, position: 200,
+	detect: func(s *nodeState) []retentionDetail {
+		wanted := s.retention.AfterRestart
+		return s.retentionIf(wanted != config.Retention{}, wanted.String())
+	},
+	describe: func(_ *list, n *cluster.NodeStatus, r retentionDetail) Problem {
+		return Problem{
+			Text: fmt.Sprintf("%s still keeps samples for %s, although its configuration now says %s.", n.Name, r.inForce, r.detail),
+			Mend: "Restart the nodes, one at a time.",
+		}
+	},
+}
+
+var retentionInvalid = &condition[retentionDetail]{
+	id: "retention-invalid", severity: Warning, position: 220,
+	detect: func(s *nodeState) []retentionDetail {
+		r := &s.retention
+		if r.Malformed != "" {
+			return s.retentionIf(true, r.Malformed)
+		}
+
+		// A node that joins loads its rules before it knows the retention that they must fit.
+		for i, rule := range s.file.RetentionRules() {
+			if rule.Keep() > r.InForce.Longest() && !r.Joining {
+				return s.retentionIf(true, fmt.Sprintf("rule %d of barograph.retention.rules asks for more, but rules can only shorten the retention", i+1))
+			}
+		}
+		return s.retentionIf(r.BareSize != 0, fmt.Sprintf("the size %d has no unit, such as GB", int64(r.BareSize)))
+	},
+	describe: func(_ *list, n *cluster.NodeStatus, r retentionDetail) Problem {
+		return Problem{
+			Text: fmt.Sprintf("%s ignores a retention setting, and keeps samples for %s: %s.", n.Name, r.inForce, r.detail),
+			Mend: "Correct the setting, and restart the node.",
+		}
+	},
+}
+
+// shorterRetention is a general retention that waits to take effect.
+type shorterRetention struct {
+	inForce, wanted string
+	days            string // describes those that will go
+	minutesLeft     int64
+}
+
+func (r *shorterRetention) layout() layout {
+	return layout{count: &r.minutesLeft, lines: []any{&r.inForce, &r.wanted, &r.days}}
+}
+
+var retentionShortened = &condition[shorterRetention]{
+	id: "retention-shortened", severity: Warning, position: 180,
+	detect: func(s *nodeState) []shorterRetention {
+		p := s.retention.Pending
+		if p == nil {
+			return nil
+		}
 		days := "that are older than that"
 		if p.Loss != (retention.Loss{}) {
 			days = fmt.Sprintf("from %s to %s", p.Loss.From.Format(time.DateOnly), p.Loss.To.Format(time.DateOnly))
 		}
-		add(retentionShortened, p.Times.String()+"\n"+days, max(int64(p.Remaining.Round(time.Minute).Minutes()), 1))
-	}
-	if value := s.Unconfirmed.String(); value != "" {
-		add(retentionUnconfirmed, value, 0)
-	}
-	if s.AfterRestart != (config.Retention{}) {
-		add(retentionNeedsRestart, s.AfterRestart.String(), 0)
-	}
-	if s.ClockProbation > 0 {
-		all = append(all, cluster.HealthCondition{ID: clockJumped, Count: max(int64(s.ClockProbation.Minutes()), 1)})
-	}
-
-	if s.Malformed != "" {
-		add(retentionInvalid, s.Malformed, 0)
-	} else if s.BareSize != 0 {
-		add(retentionInvalid, fmt.Sprintf("the size %d has no unit, such as GB", int64(s.BareSize)), 0)
-	}
-	return all
+		return []shorterRetention{{s.retention.InForce.String(), p.Times.String(), days, max(int64(p.Remaining.Round(time.Minute).Minutes()), 1)}}
+	},
+	describe: func(_ *list, n *cluster.NodeStatus, r shorterRetention) Problem {
+		inForce, _, _ := strings.Cut(r.inForce, " or ") // The size does not wait.
+		change := fmt.Sprintf("shortens from %s to %s", inForce, r.wanted)
+		if inForce == config.UnlimitedRetention.String() { // as on a snapshot, which has no record of its retention
+			change = "shortens to " + r.wanted
+		}
+		return Problem{
+			Text: fmt.Sprintf("In %s, the retention of %s %s. It will then delete or downsample its samples %s.",
+				config.Duration(time.Duration(r.minutesLeft)*time.Minute), n.Name, change, r.days),
+			Mend: fmt.Sprintf("If that is a mistake, correct the setting; m means minutes, not months. To apply it now, restart the node with --storage.retention-confirm=%s.", r.wanted),
+		}
+	},
 }
 
-func describeRetentionRecorded(_ *list, n *cluster.NodeStatus, s Condition) Problem {
-	inForce, _, _ := strings.Cut(s.Text, "\n")
-	p := Problem{
-		Text: fmt.Sprintf("%s keeps samples for %s, as its data directory records, although its flags and configuration leave out all or part of that.", n.Name, inForce),
-		Mend: "Set the retention with --storage.retention and --storage.retention-size, or in barograph.retention. A size of 0 lifts the limit. " +
-			"To give up a tier, repeat the retention without it in --storage.retention-confirm.",
-	}
-	if inForce == config.UnlimitedRetention.String() {
-		p.Text = n.Name + " has no retention setting, and its data may be meant to stay for longer than the default. It deletes nothing, so its disk will fill up."
-		p.Mend = "Set --storage.retention or barograph.retention.time, and restart the node."
-	}
-	return p
+var retentionDiffers = &kind{
+	id: "retention-differs", severity: Warning, wait: later,
+	find: func(l *list) {
+		if text := l.differ("keep samples for", "keeps samples for", func(n *cluster.NodeStatus) string { return n.Retention }); text != "" {
+			l.add(Problem{
+				Text: text + ". Older samples have fewer replicas, and queries warn where none is left.",
+				Mend: "Restart the nodes with the same --storage.retention, or the same barograph.retention in the configuration file.",
+			})
+		}
+	},
 }
 
-func describeRetentionSizeReached(_ *list, n *cluster.NodeStatus, s Condition) Problem {
-	inForce, _, _ := strings.Cut(s.Text, "\n")
-	return Problem{
-		Text: fmt.Sprintf("%s keeps samples for %s, and has reached that size. It has begun to delete days that are within the retention time.", n.Name, inForce),
-		Mend: "Check the size and its unit, and raise it to keep more. If it is right, this problem ends after a day.",
-	}
+var retentionRulesDiffer = &kind{
+	id: "retention-rules-differ", severity: Warning, wait: later,
+	find: func(l *list) {
+		if nodes := l.Retention.Differing; len(nodes) > 0 {
+			l.add(Problem{
+				Text: fmt.Sprintf("The retention rules of %s are not those of this node. Until all nodes agree, no change takes effect, and no further samples expire by selector.", strings.Join(nodes, ", ")),
+				Mend: "Upgrade all nodes, give them the same barograph.retention.rules, and reload them (SIGHUP).",
+			})
+		}
+	},
 }
 
-func describeRetentionShortened(_ *list, n *cluster.NodeStatus, s Condition) Problem {
-	inForce, rest, _ := strings.Cut(s.Text, "\n")
-	inForce, _, _ = strings.Cut(inForce, " or ") // The size does not wait.
-	wanted, days, _ := strings.Cut(rest, "\n")
-	change := fmt.Sprintf("shortens from %s to %s", inForce, wanted)
-	if inForce == config.UnlimitedRetention.String() { // as on a snapshot, which has no record of its retention
-		change = "shortens to " + wanted
-	}
-	return Problem{
-		Text: fmt.Sprintf("In %s, the retention of %s %s. It will then delete or downsample its samples %s.",
-			config.Duration(time.Duration(s.Count)*time.Minute), n.Name, change, days),
-		Mend: fmt.Sprintf("If that is a mistake, correct the setting; m means minutes, not months. To apply it now, restart the node with --storage.retention-confirm=%s.", wanted),
-	}
+var retentionPending = &kind{
+	id: "retention-pending", severity: Warning,
+	find: func(l *list) {
+		pending := l.Retention.Pending
+		if pending == nil {
+			return
+		}
+		due := "in " + pending.Remaining.String()
+		if len(pending.WaitsFor) > 0 {
+			due = fmt.Sprintf("%s after %s has them too", pending.Remaining, strings.Join(pending.WaitsFor, ", "))
+		}
+		p := Problem{
+			about: pending.ID,
+			Text:  fmt.Sprintf("New retention rules delete samples sooner. They take effect %s. %s.", due, describeLosses(pending.Rules)),
+			Mend:  "If that is a mistake, correct barograph.retention.rules and reload the nodes: these rules have deleted nothing yet.",
+		}
+		if l.Admin {
+			p.Mend += " To apply them now:"
+			p.Command = "barograph retention confirm " + pending.ID + " --url=" + address
+		}
+		l.add(p)
+	},
 }
 
-func describeRetentionUnconfirmed(_ *list, n *cluster.NodeStatus, s Condition) Problem {
-	inForce, wanted, _ := strings.Cut(s.Text, "\n")
-	p := Problem{
-		Text: fmt.Sprintf("%s keeps samples for %s, although its settings say %s. An earlier release has ignored that value, another "+
-			"setting has overridden it, or it is a size below half of the data, or a tenth of the previous limit. So it deletes nothing until it is confirmed.", n.Name, inForce, wanted),
-		Mend: fmt.Sprintf("To apply it, restart the node with --storage.retention-confirm=%s. Otherwise correct it, or restore the setting that overrode it.", wanted),
-	}
-	if strings.HasPrefix(n.Software, "0.4.") { // That release lacks the flag.
-		p.Mend = "Upgrade the node, and then confirm or correct storage.tsdb.retention."
-	}
-	return p
-}
+// maxListedRules is the number of retention rules that a problem describes.
+const maxListedRules = 5
 
-func describeRetentionNeedsRestart(_ *list, n *cluster.NodeStatus, s Condition) Problem {
-	inForce, wanted, _ := strings.Cut(s.Text, "\n")
-	return Problem{
-		Text: fmt.Sprintf("%s still keeps samples for %s, although its configuration now says %s.", n.Name, inForce, wanted),
-		Mend: "Restart the nodes, one at a time.",
+// describeLosses describes the rules that expire samples at once, or may.
+func describeLosses(rules []retentionrules.Rule) string {
+	var texts []string
+	for _, r := range rules {
+		if e := r.Effect; e == nil || e.Series > 0 || e.AtLeast {
+			texts = append(texts, r.String())
+		}
 	}
-}
-
-func describeRetentionInvalid(_ *list, n *cluster.NodeStatus, s Condition) Problem {
-	inForce, cause, _ := strings.Cut(s.Text, "\n")
-	return Problem{
-		Text: fmt.Sprintf("%s ignores a retention setting, and keeps samples for %s: %s.", n.Name, inForce, cause),
-		Mend: "Correct the setting, and restart the node.",
+	switch {
+	case len(texts) == 0:
+		return "No samples are old enough yet"
+	case len(texts) > maxListedRules:
+		texts = append(texts[:maxListedRules], fmt.Sprintf("barograph retention status lists %d more rules", len(texts)-maxListedRules))
 	}
+	return strings.Join(texts, "; ")
 }

@@ -4,8 +4,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/barograph-db/barograph/cluster"
 )
 
 func TestShortenedRetentionNamesOnlyARealLimit(t *testing.T) {
@@ -15,9 +13,9 @@ func TestShortenedRetentionNamesOnlyARealLimit(t *testing.T) {
 		"100y":          "shortens to 10d",
 		"100y or 10GiB": "shortens to 10d",
 	} {
-		condition := Condition{Text: inForce + "\n10d\nfrom 2025-11-01 to 2025-12-23", Count: 90}
-		problem := describeRetentionShortened(nil, &cluster.NodeStatus{Name: "n1"}, condition)
-		require.Equal(t, "In 1h30m, the retention of n1 "+change+". It will then delete or downsample its samples from 2025-11-01 to 2025-12-23.",
+		condition := Condition{ID: retentionShortened.id, Text: inForce + "\n10d\nfrom 2025-11-01 to 2025-12-23", Count: 90}
+		problem := List(reporting(condition))[0]
+		require.Equal(t, "In 1h30m, the retention of n2 "+change+". It will then delete or downsample its samples from 2025-11-01 to 2025-12-23.",
 			problem.Text, inForce)
 	}
 }

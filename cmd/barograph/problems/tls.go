@@ -5,41 +5,95 @@ import (
 	"cmp"
 	"crypto/x509"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cluster/trust"
-	"github.com/barograph-db/barograph/cmd/barograph/web/webconfig"
 	"github.com/barograph-db/barograph/storage/base/secretfile"
 )
 
+// The uses of certificates.
 const (
-	// certificateEnds is a condition. Count: the end in Unix seconds. Text, in four lines: the use of the certificate, its severity,
-	// its subject, and the file of a client certificate.
-	certificateEnds      = "certificate-ends"
-	certificateUntrusted = "certificate-untrusted"    // Text: a node, a line feed, the reason; Count: such nodes
-	webConfigRefused     = "web-config-refused"       // Text: the error
-	webConfigPending     = "web-config-needs-restart" // Text: what a restart would do
-	plainHTTPRefused     = "plain-http-refused"       // Text: a sender
-
-	// The uses of certificates.
 	clusterUse = "cluster"
 	webUse     = "web"
 	clientUse  = "client"
 )
 
-// Certificates tells a Monitor what a node presents in handshakes.
-type Certificates struct {
-	// Cluster is nil on a standalone node.
-	Cluster *trust.Store
-	Web     *webconfig.Store
-	// Clients returns the certificates that the node presents as a client of other servers.
-	Clients func() []secretfile.ClientCertificate
+// endingCertificate is a certificate that is due for renewal.
+type endingCertificate struct {
+	use      string
+	severity string // by the share of its life that is left
+	subject  string
+	file     string // of a client certificate
+	end      int64  // in Unix seconds
 }
 
-// WatchCertificates adds the problems of certificates and of the web configuration.
-func (m *Monitor) WatchCertificates(c Certificates) { m.certificates.Store(&c) }
+func (c *endingCertificate) layout() layout {
+	return layout{count: &c.end, lines: []any{&c.use, &c.severity, &c.subject, &c.file}}
+}
+
+var certificateEnds = &condition[endingCertificate]{
+	id: "certificate-ends", severity: Warning, position: 860,
+	detect: func(s *nodeState) (all []endingCertificate) {
+		if s.isTick {
+			s.readClientCertificates()
+		}
+		now := s.Clock.Now()
+		if s.Trust != nil {
+			all = appendExpiry(all, clusterUse, "", s.Trust.Chain().Due(now), now)
+		}
+		all = appendExpiry(all, webUse, "", s.web.Chain.Due(now), now)
+		file, due := firstDue(s.clientCertificates, now)
+		return appendExpiry(all, clientUse, file, due, now)
+	},
+	describe: func(l *list, n *cluster.NodeStatus, c endingCertificate) Problem {
+		if c.subject == "" {
+			c.subject = "(" + c.use + ")"
+		}
+
+		p := Problem{about: c.use, Severity: Warning}
+		var purpose, effect string
+		switch c.use {
+		case webUse:
+			purpose, effect = "for HTTPS", "clients refuse new connections to it"
+			p.Mend = "Renew it in the files that --web.config.file names. The node uses them at once."
+		case clientUse:
+			purpose, effect = "as a client, with "+cmp.Or(c.file, "an inline tls_config.cert"), "servers refuse its new connections"
+			p.Mend = "Renew it there. The node uses a new file for the next request, and an inline certificate after a reload."
+		default:
+			purpose, effect = "for connections between nodes", "it can't restart, or connect to other nodes again. Open connections stay up"
+			p.Mend = "Renew it in --cluster.tls-cert-file or --cluster.tls-ca-file, then reload the node (SIGHUP)."
+		}
+
+		end, verb := time.Unix(c.end, 0), "expires"
+		if l.Now.After(end) {
+			verb, p.Severity = "expired", Critical
+		}
+		if Severity(c.severity) == Critical {
+			p.Severity = Critical
+		}
+		p.Text = fmt.Sprintf("The certificate %s, which %s needs %s, %s on %s. From then on, %s.", c.subject, n.Name, purpose, verb, timeText(end), effect)
+		return p
+	},
+}
+
+// appendExpiry appends the payload for a certificate that is due for renewal, unless that is nil.
+func appendExpiry(all []endingCertificate, use, file string, due *x509.Certificate, now time.Time) []endingCertificate {
+	if due == nil {
+		return all
+	}
+	severity := Warning
+	if trust.Critical(due, now) {
+		severity = Critical
+	}
+	subject := due.Subject.String()
+	if subject == "" {
+		subject = strings.Join(due.DNSNames, ", ")
+	}
+	return append(all, endingCertificate{use, string(severity), fmt.Sprintf("%.60q", subject), file, due.NotAfter.Unix()})
+}
 
 // clientChain is the chain of a client certificate, with the texts that it was parsed from.
 type clientChain struct {
@@ -48,54 +102,20 @@ type clientChain struct {
 }
 
 // readClientCertificates parses those that have changed. The clients report the ones that they can't use.
-func (c *checker) readClientCertificates() {
-	watched := c.certificates.Load()
-	if watched == nil {
-		return
-	}
+func (s *nodeState) readClientCertificates() {
 	current := map[secretfile.ClientCertificate]clientChain{}
-	for _, source := range watched.Clients() {
+	for _, source := range slices.Concat(s.file.ClientCertificates(), from(s.Alertmanager, Alertmanager.ClientCertificates)) {
 		if _, done := current[source]; done {
 			continue
 		}
-		known := c.clientCertificates[source]
+		known := s.clientCertificates[source]
 		if cert, authorities := source.Read(); !bytes.Equal(cert, known.cert) || !bytes.Equal(authorities, known.authorities) {
 			known = clientChain{cert: cert, authorities: authorities}
-			known.chain, _ = trust.PresentedChain(cert, authorities, c.opts.Clock.Now())
+			known.chain, _ = trust.PresentedChain(cert, authorities, s.Clock.Now())
 		}
 		current[source] = known
 	}
-	c.clientCertificates = current
-}
-
-func (c *checker) tlsConditions() (conditions []Condition) {
-	watched := c.certificates.Load()
-	if watched == nil {
-		return nil
-	}
-	web := watched.Web.Status()
-	if web.Err != nil {
-		conditions = append(conditions, Condition{ID: webConfigRefused, Text: web.Err.Error()})
-	}
-	if web.Pending != "" {
-		conditions = append(conditions, Condition{ID: webConfigPending, Text: web.Pending})
-	}
-	if web.PlainSender != "" {
-		conditions = append(conditions, Condition{ID: plainHTTPRefused, Text: web.PlainSender})
-	}
-	if member := c.member.Load(); member != nil {
-		if nodes := member.Cluster.Distrusted(); len(nodes) > 0 {
-			conditions = append(conditions, Condition{ID: certificateUntrusted, Text: nodes[0].Node + "\n" + nodes[0].Reason, Count: int64(len(nodes))})
-		}
-	}
-
-	now := c.opts.Clock.Now()
-	if watched.Cluster != nil {
-		conditions = appendExpiry(conditions, clusterUse, "", watched.Cluster.Chain().Due(now), now)
-	}
-	conditions = appendExpiry(conditions, webUse, "", web.Chain.Due(now), now)
-	file, due := firstDue(c.clientCertificates, now)
-	return appendExpiry(conditions, clientUse, file, due, now)
+	s.clientCertificates = current
 }
 
 // firstDue returns the client certificate that needs renewal most urgently, or nil.
@@ -109,96 +129,73 @@ func firstDue(clients map[secretfile.ClientCertificate]clientChain, now time.Tim
 	return file, first
 }
 
-// appendExpiry appends the condition of a certificate that is due for renewal, unless that is nil.
-func appendExpiry(conditions []Condition, use, file string, due *x509.Certificate, now time.Time) []Condition {
-	if due == nil {
-		return conditions
-	}
-	severity := Warning
-	if trust.Critical(due, now) {
-		severity = Critical
-	}
-	subject := due.Subject.String()
-	if subject == "" {
-		subject = strings.Join(due.DNSNames, ", ")
-	}
-	text := fmt.Sprintf("%s\n%s\n%.60q\n%s", use, severity, subject, file)
-	return append(conditions, Condition{ID: certificateEnds, Text: text, Count: due.NotAfter.Unix()})
+// distrust is the first of the nodes that have failed a handshake.
+type distrust struct {
+	node, reason string
+	nodes        int64
 }
 
-func describeCertificateEnds(l *list, n *cluster.NodeStatus, s Condition) Problem {
-	use, rest, _ := strings.Cut(s.Text, "\n")
-	severity, rest, _ := strings.Cut(rest, "\n")
-	subject, file, _ := strings.Cut(rest, "\n")
-	if subject == "" {
-		subject = "(" + use + ")"
-	}
+func (d *distrust) layout() layout { return layout{count: &d.nodes, lines: []any{&d.node, &d.reason}} }
 
-	p := Problem{about: use, Severity: Warning}
-	var purpose, effect string
-	switch use {
-	case webUse:
-		purpose, effect = "for HTTPS", "clients refuse new connections to it"
-		p.Mend = "Renew it in the files that --web.config.file names. The node uses them at once."
-	case clientUse:
-		purpose, effect = "as a client, with "+cmp.Or(file, "an inline tls_config.cert"), "servers refuse its new connections"
-		p.Mend = "Renew it there. The node uses a new file for the next request, and an inline certificate after a reload."
-	default:
-		purpose, effect = "for connections between nodes", "it can't restart, or connect to other nodes again. Open connections stay up"
-		p.Mend = "Renew it in --cluster.tls-cert-file or --cluster.tls-ca-file, then reload the node (SIGHUP)."
-	}
-
-	end, verb := time.Unix(s.Count, 0), "expires"
-	if l.Now.After(end) {
-		verb, p.Severity = "expired", Critical
-	}
-	if Severity(severity) == Critical {
-		p.Severity = Critical
-	}
-	p.Text = fmt.Sprintf("The certificate %s, which %s needs %s, %s on %s. From then on, %s.", subject, n.Name, purpose, verb, timeText(end), effect)
-	return p
+var certificateUntrusted = &condition[distrust]{
+	id: "certificate-untrusted", severity: Critical, position: 850,
+	detect: func(s *nodeState) []distrust {
+		if nodes := from(s.Cluster, Cluster.Distrusted); len(nodes) > 0 {
+			return []distrust{{nodes[0].Node, nodes[0].Reason, int64(len(nodes))}}
+		}
+		return nil
+	},
+	describe: func(_ *list, n *cluster.NodeStatus, d distrust) Problem {
+		return Problem{
+			Text: fmt.Sprintf("%s can't open new connections to %s%s: %s. Open connections stay up until either node restarts.",
+				n.Name, d.node, others(d.nodes, "(and %d more)"), d.reason),
+			Mend: "Add the CAs of both certificates to --cluster.tls-ca-file on all nodes, and reload them. Remove the old CA only after every node has a certificate from the new one. " +
+				"With --cluster.key-file, give all nodes the same keys instead.",
+		}
+	},
 }
 
-func describeCertificateUntrusted(_ *list, n *cluster.NodeStatus, s Condition) Problem {
-	other, reason, _ := strings.Cut(s.Text, "\n")
-	return Problem{
-		Text: fmt.Sprintf("%s can't open new connections to %s%s: %s. Open connections stay up until either node restarts.",
-			n.Name, other, others(s.Count, "(and %d more)"), reason),
-		Mend: "Add the CAs of both certificates to --cluster.tls-ca-file on all nodes, and reload them. Remove the old CA only after every node has a certificate from the new one. " +
-			"With --cluster.key-file, give all nodes the same keys instead.",
-	}
+var webConfigRefused = &condition[string]{
+	id: "web-config-refused", severity: Warning, wait: 5 * time.Second, position: 820,
+	detect: func(s *nodeState) []string { return textOf(s.web.Err) },
+	describe: func(_ *list, n *cluster.NodeStatus, cause string) Problem {
+		return Problem{
+			Text: fmt.Sprintf("%s keeps its previous web configuration: %s.", n.Name, strings.TrimSuffix(cause, ".")),
+			Mend: "Correct --web.config.file or the files that it names. The node reads them again within a second. A restart would use them as they are, or fail.",
+		}
+	},
 }
 
-func describeWebConfigRefused(_ *list, n *cluster.NodeStatus, s Condition) Problem {
-	return Problem{
-		Text: fmt.Sprintf("%s keeps its previous web configuration: %s.", n.Name, strings.TrimSuffix(s.Text, ".")),
-		Mend: "Correct --web.config.file or the files that it names. The node reads them again within a second. A restart would use them as they are, or fail.",
-	}
+var webConfigNeedsRestart = &condition[string]{
+	id: "web-config-needs-restart", severity: Warning, wait: 5 * time.Second, position: 830,
+	detect: func(s *nodeState) []string { return nonZero(s.web.Pending) },
+	describe: func(_ *list, n *cluster.NodeStatus, change string) Problem {
+		return Problem{
+			Text: fmt.Sprintf("The web configuration of %s has changed, but it takes a restart to %s.", n.Name, change),
+			Mend: "Restart the node, or undo the change. docs/operations/security.md shows how to turn TLS on without losing samples.",
+		}
+	},
 }
 
-func describeWebConfigPending(_ *list, n *cluster.NodeStatus, s Condition) Problem {
-	return Problem{
-		Text: fmt.Sprintf("The web configuration of %s has changed, but it takes a restart to %s.", n.Name, s.Text),
-		Mend: "Restart the node, or undo the change. docs/operations/security.md shows how to turn TLS on without losing samples.",
-	}
-}
-
-func describePlainHTTPRefused(_ *list, n *cluster.NodeStatus, s Condition) Problem {
-	return Problem{
-		Text: fmt.Sprintf("%s serves HTTPS, but gets plain HTTP requests from %s. It answers 503, so senders retry until their buffers are full.", n.Name, s.Text),
-		Mend: "Change the client's URL to https. Prometheus discards its backlog if you do that now, so first read docs/operations/security.md.",
-	}
+var plainHTTPRefused = &condition[string]{
+	id: "plain-http-refused", severity: Warning, position: 840,
+	detect: func(s *nodeState) []string { return nonZero(s.web.PlainSender) },
+	describe: func(_ *list, n *cluster.NodeStatus, client string) Problem {
+		return Problem{
+			Text: fmt.Sprintf("%s serves HTTPS, but gets plain HTTP requests from %s. It answers 503, so senders retry until their buffers are full.", n.Name, client),
+			Mend: "Change the client's URL to https. Prometheus discards its backlog if you do that now, so first read docs/operations/security.md.",
+		}
+	},
 }
 
 // suspectKeys replaces the advice on nodes that seem to be dead, if they may just have another key. Removing them, or recovering
 // without them, could split the cluster.
-func (l *list) suspectKeys() {
-	for i := range l.found {
-		if p := &l.found[i]; l.KeysDiffer && (p.ID == "node-dead" || p.ID == "voters-no-leader") {
-			p.Text += " This node receives gossip with another key than its own, so the nodes may be running, but with different keys."
-			p.Mend = "Give all nodes the same file in --cluster.key-file or --cluster.gossip-key-file, and reload them. " +
-				"Restart those that lack the flag, and start those that are down. The log names the senders of that gossip."
-			p.Command = ""
-		}
+func (l *list) suspectKeys(p Problem) Problem {
+	if l.KeysDiffer {
+		p.Text += " This node receives gossip with another key than its own, so the nodes may be running, but with different keys."
+		p.Mend = "Give all nodes the same file in --cluster.key-file or --cluster.gossip-key-file, and reload them. " +
+			"Restart those that lack the flag, and start those that are down. The log names the senders of that gossip."
+		p.Command = ""
 	}
+	return p
 }

@@ -17,12 +17,16 @@ func TestCertificateEnds(t *testing.T) {
 	ending := func(in time.Duration) *x509.Certificate {
 		return &x509.Certificate{Subject: pkix.Name{CommonName: "a\nb"}, NotBefore: now.Add(-365 * day), NotAfter: now.Add(in)}
 	}
-	describe := func(conditions []Condition) Problem {
+	describeCondition := func(c Condition) Problem {
 		k := three()
-		k.Now, k.Status.Nodes[1].Conditions = now, conditions
+		k.Now, k.Status.Nodes[1].Conditions = now, []Condition{c}
 		list := List(k)
 		require.Len(t, list, 1)
 		return list[0]
+	}
+	describe := func(all []endingCertificate) Problem {
+		require.Len(t, all, 1)
+		return describeCondition(all[0].layout().encode(certificateEnds.id))
 	}
 
 	p := describe(appendExpiry(nil, webUse, "", ending(3*day), now))
@@ -40,14 +44,8 @@ func TestCertificateEnds(t *testing.T) {
 	require.Equal(t, Critical, p.Severity)
 	require.Contains(t, p.Text, "as a client, with expired.crt, expired on 2026-01-01")
 
-	ofRelease070 := Condition{ID: certificateEnds, Text: "authority", Count: now.Add(-day).Unix()}
-	p = describe([]Condition{ofRelease070})
+	ofRelease070 := Condition{ID: certificateEnds.id, Text: "authority", Count: now.Add(-day).Unix()}
+	p = describeCondition(ofRelease070)
 	require.Equal(t, Critical, p.Severity)
 	require.Contains(t, p.Text, "The certificate (authority), which n2 needs for connections between nodes, expired")
-}
-
-func TestSilentNodeHasItsLastDialError(t *testing.T) {
-	k := three()
-	k.Silent, k.DialErrors = []string{"id-2"}, map[string]string{"id-2": "it does not trust this node's certificate"}
-	require.Contains(t, text(List(k)), "The last attempt to connect failed: it does not trust this node's certificate.")
 }
