@@ -303,3 +303,15 @@ func TestAdmit(t *testing.T) {
 	}
 	require.ErrorContains(t, p.admit(n), "4096 members already")
 }
+
+// A node publishes twice in a row, and then passes on the entries of two others, which are equally long.
+func TestQueueKeepsAReplacedBroadcast(t *testing.T) {
+	var p Pool
+	p.alive.Store(3)
+	p.initQueue()
+	for _, message := range []string{"a1", "a2", "b1", "c1"} {
+		p.queue.QueueBroadcast(broadcast{name: message[:1], message: []byte(message)})
+	}
+	sent := p.queue.GetBroadcasts(0, memberlist.DefaultLANConfig().UDPBufferSize)
+	require.ElementsMatch(t, [][]byte{[]byte("a2"), []byte("b1"), []byte("c1")}, sent)
+}

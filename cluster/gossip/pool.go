@@ -117,8 +117,7 @@ func New(opts Options) (*Pool, error) {
 	if _, err := longest.encode(); err != nil {
 		return nil, err
 	}
-	p.queue.RetransmitMult = retransmitMult
-	p.queue.NumNodes = func() int { return int(p.alive.Load()) }
+	p.initQueue()
 	p.mu.members = map[placement.NodeID]Member{}
 	p.mu.strangers = map[placement.NodeID]Member{}
 	p.mu.tcpOnly = map[placement.NodeID]int{}

@@ -135,6 +135,17 @@ func (p *Pool) encodeEntries() []byte {
 	})
 }
 
+// initQueue prepares the queue of broadcasts.
+func (p *Pool) initQueue() {
+	p.queue.RetransmitMult = retransmitMult
+	p.queue.NumNodes = func() int { return int(p.alive.Load()) }
+
+	// The queue tells broadcasts of one length apart by a number, and counts from 0 again whenever it is empty, even for the moment
+	// in which it replaces its only one. A later broadcast would then overwrite that one. So the queue keeps one that fits no packet.
+	const largerThanAnyPacket = 1 << 16
+	p.queue.QueueBroadcast(broadcast{name: "placeholder", message: make([]byte, largerThanAnyPacket)})
+}
+
 // broadcast is an entry in memberlist's queue. A newer one with the same name replaces it, so the queue can't grow beyond
 // the limits of entries.
 type broadcast struct {
