@@ -273,7 +273,8 @@ func (s *stack) openPeers(c *scope) error {
 		s.versioned.Store(new(upgrade.Cluster(s.member.cluster)))
 		s.retention.Announce(s.member.cluster)
 		s.sources.Member = *s.member.watched()
-		s.monitor.Watch(s.sources)                             // The next step may take long.
+		s.monitor.Watch(s.sources) // The next step may take long.
+
 		if err := s.recordMembership(c.shutdown); err != nil { // The disk may be full.
 			s.logger.Warn("Could not record that this node is a member of its cluster; the next start tries again", "err", err)
 		}

@@ -109,7 +109,8 @@ alerting: {alertmanagers: [{ec2_sd_configs: [{region: eu}]}]}
 	m.SetScopesError(errors.New("read-only file system"))
 	n.parts.strangers, n.parts.unknown, n.parts.forbidden = sending(refused.RetryTime), sending(refused.RetryTime), sending(refused.RetryTime)
 	ending := &x509.Certificate{Subject: pkix.Name{CommonName: "n2"}, NotBefore: time.Now().AddDate(-1, 0, 0), NotAfter: time.Now().AddDate(0, 0, 3)}
-	n.web.status = webconfig.Status{Err: errors.New("no key."), Pending: "turn TLS on", PlainSender: "10.0.0.9", Chain: trust.Chain{ending}}
+	noKey := errors.New("no key.") //nolint:revive // The problem must not end with two full stops.
+	n.web.status = webconfig.Status{Err: noKey, Pending: "turn TLS on", PlainSender: "10.0.0.9", Chain: trust.Chain{ending}}
 	n.retention.status = retention.Status{
 		InForce: config.Retention{Time: days(30), Size: 10 * gib}, Recorded: true, SizeReached: true, Malformed: "30x is no duration", ClockProbation: 90 * time.Minute,
 		Unconfirmed: config.RetentionConfirmation{Times: config.RetentionTimes{Raw: days(7)}}, AfterRestart: config.Retention{Time: days(60)},
