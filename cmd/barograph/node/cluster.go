@@ -70,7 +70,7 @@ func (s *stack) openMember(id placement.NodeID, isNew bool) (_ *member, err erro
 		States: states, Standby: s.standbyStatus, Upgrade: s.upgradeStatus, Cached: s.cachedVersion, Scattered: s.cfg.createAs020,
 		Repairing: func() bool { return m.replicas.Repairing() }, HasSamples: hasSamples(s.db),
 		Trust: s.trust, Dir: s.cfg.Storage.Path, FS: s.cfg.disk, Now: s.cfg.clock, Clock: s.clock, Network: s.cfg.network,
-		Logger: s.logger, Registerer: s.registry,
+		Logger: s.logger, Registerer: s.registry, RaftPaused: &s.raftPaused,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("--cluster.name=%s: %w", flags.Name, err)
