@@ -4,13 +4,11 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
-	"go/parser"
-	"go/token"
 	"io"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -68,7 +66,7 @@ var forbidden = []string{
 	"github.com/prometheus/prometheus/tsdb", // Its parts below are small and fine.
 	"github.com/prometheus/prometheus/web",
 	"github.com/aws/aws-sdk-go", "github.com/aws/aws-sdk-go-v2/service/ec2", "github.com/aws/aws-sdk-go-v2/service/s3", // Alertmanager needs SNS.
-	"github.com/Azure/", "cloud.google.com/", "google.golang.org/api/", "k8s.io/",
+	"github.com/Azure", "cloud.google.com", "google.golang.org/api", "k8s.io",
 }
 
 var allowedDespite = []string{
@@ -94,13 +92,6 @@ var allowedDespite = []string{
 	"k8s.io/client-go/tools/metrics",
 	"k8s.io/client-go/util/workqueue",
 	"k8s.io/klog/v2",
-	"k8s.io/klog/v2/internal/buffer",
-	"k8s.io/klog/v2/internal/clock",
-	"k8s.io/klog/v2/internal/dbg",
-	"k8s.io/klog/v2/internal/serialize",
-	"k8s.io/klog/v2/internal/severity",
-	"k8s.io/klog/v2/internal/sloghandler",
-	"k8s.io/klog/v2/internal/verbosity",
 	"k8s.io/klog/v2/textlogger",
 	"k8s.io/utils/clock",
 }
@@ -140,11 +131,13 @@ func goList(t *testing.T, args ...string) []listedPackage {
 	}
 }
 
+// within returns a function that reports whether a folder has the package.
+func within(pkg string) func(folder string) bool {
+	return func(folder string) bool { return pkg == folder || strings.HasPrefix(pkg, folder+"/") }
+}
+
 // refusal returns why one of our packages may not import another, or "" if it may.
 func refusal(from, to string) string {
-	within := func(pkg string) func(string) bool {
-		return func(folder string) bool { return pkg == folder || strings.HasPrefix(pkg, folder+"/") }
-	}
 	folder, _, _ := strings.Cut(from, "/")
 	other, _, _ := strings.Cut(to, "/")
 	switch {
@@ -208,12 +201,10 @@ func TestImportsOfNode(t *testing.T) {
 	require.NoError(t, err)
 	var withRPC []string
 	for _, name := range files {
-		f, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.ImportsOnly)
+		source, err := os.ReadFile(name)
 		require.NoError(t, err)
-		for _, imp := range f.Imports {
-			if imp.Path.Value == strconv.Quote(modulePath+"/cluster/rpc") && !strings.HasSuffix(name, "_test.go") {
-				withRPC = append(withRPC, filepath.Base(name))
-			}
+		if bytes.Contains(source, []byte(modulePath+`/cluster/rpc"`)) && !strings.HasSuffix(name, "_test.go") {
+			withRPC = append(withRPC, filepath.Base(name))
 		}
 	}
 	require.Equal(t, []string{"cluster.go"}, withRPC, "only the cluster wiring may import cluster/rpc")
@@ -223,13 +214,9 @@ func TestImportsOfOthers(t *testing.T) {
 	testenv.Slow(t)
 	testenv.NoRace(t)
 	for _, p := range goList(t, "-deps", "./cmd/...") {
-		if slices.Contains(allowedDespite, p.ImportPath) {
-			continue
-		}
-		for _, f := range forbidden {
-			if p.ImportPath == strings.TrimSuffix(f, "/") || strings.HasPrefix(p.ImportPath, strings.TrimSuffix(f, "/")+"/") {
-				t.Errorf("%s is linked into the binary", p.ImportPath)
-			}
+		library, _, _ := strings.Cut(p.ImportPath, "/internal/") // A library's internal packages come with it.
+		if slices.ContainsFunc(forbidden, within(library)) && !slices.Contains(allowedDespite, library) {
+			t.Errorf("%s is linked into the binary", p.ImportPath)
 		}
 	}
 	for _, p := range goList(t, "./...") {
@@ -251,10 +238,8 @@ func TestImportsOfOthers(t *testing.T) {
 func TestDocsOfPackages(t *testing.T) {
 	testenv.NoRace(t)
 	for _, p := range goList(t, "./...") {
-		if len(p.GoFiles) == 0 {
-			continue
-		}
-		if !slices.Contains(p.GoFiles, "doc.go") || p.Doc == "" {
+		isDocumented := slices.Contains(p.GoFiles, "doc.go") && p.Doc != ""
+		if len(p.GoFiles) > 0 && !isDocumented {
 			t.Errorf("%s has no doc.go with a package comment", p.ImportPath)
 		}
 	}

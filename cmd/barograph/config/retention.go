@@ -39,7 +39,7 @@ func (c *Candidates[T]) add(name string, value T, eligible bool) {
 }
 
 // RetentionSettings is what the flags and the file say about the general retention, without any defaults.
-// Package retention/general decides what is in force.
+// Package retention decides what is in force.
 type RetentionSettings struct {
 	Time  Candidates[Duration]
 	Tiers Candidates[Tiers]

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The order of precedence in this release is tested in package retention/general.
+// The order of precedence in this release is tested in package retention.
 func TestRetentionIn040(t *testing.T) {
 	week := StorageFlags{Retention: RetentionTimes{Raw: Duration(7 * 24 * time.Hour)}}
 	for name, tc := range map[string]struct {
