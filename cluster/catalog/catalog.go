@@ -52,9 +52,9 @@ func (g RuleGroup) String() string {
 
 // PushedGroup is a group of pushed series.
 type PushedGroup struct {
-	// Key is the groups.Group of package push: its labels in the encoding of series.Labels.
+	// Key is the grouping.Group of package push: its labels in the encoding of series.Labels.
 	Key string
-	// List is the encoded groups.List of its series. It is read-only.
+	// List is the encoded grouping.List of its series. It is read-only.
 	List []byte
 }
 

@@ -36,7 +36,7 @@
 //
 // # After a restart
 //
-// A list of each group's series is on disk (groups.Lists), written when the set changes, before the push that changes it is answered.
+// A list of each group's series is on disk (package grouping), written when the set changes, before the push that changes it is answered.
 // Their labels and values are read from storage (load.go) only when they are needed. A push that has all listed series needs none of
 // them, and Run gives each group an interval to get such a push.
 //
