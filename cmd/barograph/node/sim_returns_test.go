@@ -1,6 +1,7 @@
 package node
 
 import (
+	"fmt"
 	"maps"
 	"math/rand/v2"
 	"net/http"
@@ -297,7 +298,9 @@ func (m *simulation) returnWithoutSnapshot() {
 
 	time.Sleep(15 * time.Second) // An election.
 	m.clusterCommand(first, "remove?force=true&node="+removed.name, http.StatusOK)
-	m.admin(first, "delete_series?match[]=some")
+
+	// Without an end, the request would search for later samples, which fails while the removed node's shards have no replica.
+	m.admin(first, fmt.Sprintf("delete_series?match[]=some&end=%d", time.Now().Unix()))
 	time.Sleep(5 * time.Second) // The leader trims the list of deletions every second.
 
 	removed.refusesSnapshots.Store(true)
