@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"math"
 	"net"
 	"net/http"
 	"os"
@@ -203,7 +204,7 @@ func (m *isolation) call(ctx context.Context, n *simNode, user string, c routeCa
 		data, err = snappy.Decode(nil, data)
 	}
 	if err == nil && resp.Header.Get(api.ChecksumHeader) != "" {
-		data, err = bundleText(data)
+		data, err = m.bundleText(data)
 	}
 	if err != nil {
 		return 0, nil, err.Error()
@@ -211,13 +212,19 @@ func (m *isolation) call(ctx context.Context, n *simNode, user string, c routeCa
 	return resp.StatusCode, resp.Header, string(data)
 }
 
-// bundleText returns the samples of a bundle as text, in which markers can be found.
-func bundleText(body []byte) (text []byte, _ error) {
+// bundleText returns the samples of a bundle as text, in which markers can be found. It leaves out the repeats of a value by pushed
+// groups and rules, whose number depends on how long the writes have taken in each deployment.
+func (m *isolation) bundleText(body []byte) (text []byte, _ error) {
 	all, err := bundle.Decode(body, nil)
 	for _, s := range all {
+		last := math.NaN()
 		for it := chunk.NewIterator(s.Chunks); it.Next() != chunkenc.ValNone; {
 			sample := it.Sample()
-			text = fmt.Appendln(text, s.Labels, sample.T, sample.V)
+			isRepeat := sample.T > m.began.UnixMilli() && sample.V == last
+			if !isRepeat {
+				text = fmt.Appendln(text, s.Labels, sample.T, sample.V)
+			}
+			last = sample.V
 		}
 	}
 	return text, err
