@@ -238,6 +238,11 @@ func (a *Alertmanager) raise(ctx context.Context, s *setup, alarm *alarmState, a
 	if len(delivered) > 0 {
 		alarm.delivered, alarm.sent = latest(s.config, append(alarm.delivered, delivered...)), time.Now()
 	}
+
+	// A notification that the node's stop has interrupted may have arrived, so it needs an end too.
+	if ctx.Err() != nil {
+		alarm.delivered = latest(s.config, append(alarm.delivered, failed...))
+	}
 }
 
 // end sends the end of an alarm whose cause is gone, for up to about an hour.

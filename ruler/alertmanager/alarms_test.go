@@ -62,3 +62,17 @@ func TestPromotionEndsTheAlarmOfAStandby(t *testing.T) {
 		})
 	}
 }
+
+// The receiver may have got the alarm, although the node has stopped before the response.
+func TestPromotionEndsAnAlarmThatIsBeingSent(t *testing.T) {
+	inRig(t, basic, func(r *rig) {
+		r.respondWith(hang)
+		r.nodes[0].alarms.Store([]Alarm{{Alert: "BarographPrimaryDown", ID: "primary-down"}})
+		r.expect(alarmCheckInterval + time.Second)
+
+		r.respondWith(nil)
+		r.nodes[0].promoted.Store(true)
+		r.nodes[0].stop()
+		r.expect(time.Second, "primary-down-")
+	})
+}
