@@ -28,7 +28,7 @@ const (
 	restoredAlarmHold = 5 * time.Minute
 )
 
-// savedAlarm is an alarm that one integration has received, without its end.
+// savedAlarm is an alarm that one integration may have received, without its end.
 type savedAlarm struct {
 	Name        string         `json:"name"`
 	ID          string         `json:"id,omitempty"`
@@ -43,7 +43,7 @@ type savedAlarm struct {
 func encodeAlarms(alarms map[alarmKey]*alarmState) []byte {
 	saved := []savedAlarm{}
 	for key, alarm := range alarms {
-		for _, d := range slices.Concat(alarm.ending, alarm.delivered) {
+		for _, d := range slices.Concat(alarm.ending, alarm.attempted) {
 			saved = append(saved, savedAlarm{
 				Name: key.name, ID: key.id, Node: key.node, Receiver: d.to.receiver, Integration: d.to.position,
 				GroupLabels: d.message.groupLabels, Alert: *d.message.alerts[0],
@@ -70,7 +70,7 @@ func restoreAlarms(alarms map[alarmKey]*alarmState, saved []savedAlarm, c *Confi
 			alarms[key] = &alarmState{}
 		}
 		alarm := alarms[key]
-		alarm.delivered = latest(c, append([]direct{c.direct(to, s.GroupLabels, &s.Alert)}, alarm.delivered...))
+		alarm.attempted = latest(c, append([]direct{c.direct(to, s.GroupLabels, &s.Alert)}, alarm.attempted...))
 		if alarm.sent.IsZero() {
 			alarm.heldUntil = time.Now().Add(restoredAlarmHold)
 		}

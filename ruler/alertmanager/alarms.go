@@ -52,9 +52,13 @@ type cause struct {
 
 // alarmState is the progress of an alarm.
 type alarmState struct {
-	since, sent        time.Time // since is zero while there is no cause
-	startsAt           int64     // since by the cluster's time, in Unix ms
-	pending, delivered []direct
+	since, sent time.Time // since is zero while there is no cause
+	startsAt    int64     // since by the cluster's time, in Unix ms
+	// pending has the notifications that are still to be sent. attempted has those that need an end. That includes failed ones,
+	// since a receiver may have got a notification without confirming it.
+	pending, attempted []direct
+	// confirmed is set once a receiver has confirmed the alarm.
+	confirmed bool
 	// ending has the ends that are still to be sent.
 	ending []direct
 	// heldUntil is the earliest end of an alarm from before the start, unless it has been sent again.
@@ -169,7 +173,7 @@ func (a *Alertmanager) checkAlarms(ctx context.Context, alarms map[alarmKey]*ala
 
 	for key, alarm := range alarms {
 		// The file names the integrations as the next start will find them.
-		alarm.delivered = latest(s.config, alarm.delivered)
+		alarm.attempted = latest(s.config, alarm.attempted)
 
 		if c, lasts := causes[key]; lasts {
 			if !c.delegated {
@@ -233,22 +237,18 @@ func (a *Alertmanager) raise(ctx context.Context, s *setup, alarm *alarmState, a
 		}
 	}
 
+	alarm.attempted = latest(s.config, append(alarm.attempted, alarm.pending...))
 	delivered, failed := a.deliver(ctx, s, alarm.pending)
 	alarm.pending = failed
 	if len(delivered) > 0 {
-		alarm.delivered, alarm.sent = latest(s.config, append(alarm.delivered, delivered...)), time.Now()
-	}
-
-	// A notification that the node's stop has interrupted may have arrived, so it needs an end too.
-	if ctx.Err() != nil {
-		alarm.delivered = latest(s.config, append(alarm.delivered, failed...))
+		alarm.confirmed, alarm.sent = true, time.Now()
 	}
 }
 
 // end sends the end of an alarm whose cause is gone, for up to about an hour.
 func (a *Alertmanager) end(ctx context.Context, s *setup, alarm *alarmState) {
 	const maxAttempts = int(alarmInterval / alarmCheckInterval)
-	due := slices.Concat(alarm.ending, a.ends(alarm.delivered))
+	due := slices.Concat(alarm.ending, a.ends(alarm.attempted))
 	*alarm = alarmState{sent: alarm.sent}
 	if !s.Off {
 		_, alarm.ending = a.deliver(ctx, s, slices.DeleteFunc(due, func(d direct) bool { return d.failures >= maxAttempts }))

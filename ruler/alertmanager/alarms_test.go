@@ -76,3 +76,16 @@ func TestPromotionEndsAnAlarmThatIsBeingSent(t *testing.T) {
 		r.expect(time.Second, "primary-down-")
 	})
 }
+
+// The receiver may have got the alarm, although its response has never arrived.
+func TestAlarmThatHasTimedOutIsResolved(t *testing.T) {
+	inRig(t, basic, func(r *rig) {
+		r.respondWith(hang)
+		r.nodes[0].alarms.Store([]Alarm{{Alert: SamplesLostAlert, ID: "samples-lost"}})
+		r.expect(alarmCheckInterval + time.Second)
+
+		r.nodes[0].alarms.Store([]Alarm{})
+		r.respondWith(nil)
+		r.expect(directTimeout+2*alarmCheckInterval, "samples-lost-")
+	})
+}

@@ -80,9 +80,9 @@ func (a *Alertmanager) senderOf(d direct) placement.NodeID {
 	return a.cluster.Peers.Self()
 }
 
-// ends returns the notifications that resolve delivered ones.
-func (a *Alertmanager) ends(delivered []direct) (all []direct) {
-	for _, d := range delivered {
+// ends returns the notifications that resolve earlier ones.
+func (a *Alertmanager) ends(earlier []direct) (all []direct) {
+	for _, d := range earlier {
 		m, alert := *d.message, *d.message.alerts[0]
 		alert.Resolved, alert.EndsAt = true, a.opts.Clock.Now().UnixMilli()
 		if m.alerts, m.reason = []*state.Alert{&alert}, notify.ReasonAllAlertsResolved; d.to.SendResolved() {

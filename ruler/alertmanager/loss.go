@@ -27,7 +27,7 @@ func (a *Alertmanager) publishLoss(alarms map[alarmKey]*alarmState, causes map[a
 
 	var value []byte
 	for key := range causes {
-		if key.name == SamplesLostAlert && len(alarms[key].delivered) > 0 {
+		if key.name == SamplesLostAlert && alarms[key].confirmed {
 			value = []byte{1}
 		}
 	}
