@@ -106,9 +106,9 @@ type isolation struct {
 	webhook *simWebhook
 	// shared has the data of all users, and reference only that of the callers.
 	shared, reference deployment
-	// Data with explicit timestamps is older than began. at is the time of queries.
-	began, at time.Time
-	turn      int
+	// Data with explicit timestamps is older than began. All pushed groups and rules have begun by steady. at is the time of queries.
+	began, steady, at time.Time
+	turn              int
 	// The IDs of a silence and an alert of the user rival.
 	rivalSilence, rivalAlert string
 }
@@ -212,16 +212,16 @@ func (m *isolation) call(ctx context.Context, n *simNode, user string, c routeCa
 	return resp.StatusCode, resp.Header, string(data)
 }
 
-// bundleText returns the samples of a bundle as text, in which markers can be found. It leaves out the repeats of a value by pushed
-// groups and rules, whose number depends on how long the writes have taken in each deployment.
+// bundleText returns the samples of a bundle as text, in which markers can be found. Pushed groups and rules repeat their
+// values, and begin to do so at different times in each deployment. Their repeats therefore count from when all have begun.
 func (m *isolation) bundleText(body []byte) (text []byte, _ error) {
 	all, err := bundle.Decode(body, nil)
 	for _, s := range all {
 		last := math.NaN()
 		for it := chunk.NewIterator(s.Chunks); it.Next() != chunkenc.ValNone; {
 			sample := it.Sample()
-			isRepeat := sample.T > m.began.UnixMilli() && sample.V == last
-			if !isRepeat {
+			isEarlyRepeat := sample.V == last && sample.T > m.began.UnixMilli() && sample.T <= m.steady.UnixMilli()
+			if !isEarlyRepeat {
 				text = fmt.Appendln(text, s.Labels, sample.T, sample.V)
 			}
 			last = sample.V
@@ -260,6 +260,7 @@ func (m *isolation) populate() {
 	}
 	time.Sleep(ruleTime + 10*time.Second) // Some rules read the results of others.
 	m.at = time.Now().Truncate(time.Second)
+	m.steady = m.at.Add(-10 * time.Second)
 
 	var silences, alerts []struct{ ID string }
 	for path, into := range map[string]any{"/api/v2/silences": &silences, "/api/v2/alerts": &alerts} {
