@@ -176,7 +176,8 @@ func TestBurstsOfBodies(t *testing.T) {
 		{"/api/v1/query", "query=1&x=" + padding, 50, http.StatusOK},
 		{"/api/v2/alerts", "[" + strings.Repeat(" ", 500_000) + "]", 280, http.StatusOK},
 	} {
-		growth := peakGrowth(func() {
+		// A burst leaves several times its size in garbage, of which a busy machine collects less in time.
+		growth := peakGrowth(liveHeap, func() {
 			var burst sync.WaitGroup
 			for range c.requests {
 				burst.Go(func() {
@@ -191,7 +192,7 @@ func TestBurstsOfBodies(t *testing.T) {
 			burst.Wait()
 		})
 		t.Logf("%s: %d MiB", c.path, growth>>20)
-		require.Less(t, growth, int64(memory/2), c.path)
+		require.Less(t, growth, int64(memory/4), c.path)
 	}
 }
 

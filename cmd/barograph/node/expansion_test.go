@@ -181,7 +181,7 @@ func (r hostileRequest) send(t *testing.T, client *http.Client, base, path strin
 		return err
 	}
 	start := time.Now()
-	growth := peakGrowth(func() {
+	growth := peakGrowth(wholeHeap, func() {
 		begun.Add(len(outcomes))
 		for i := range outcomes {
 			done.Go(func() { assert.NoError(t, ask(&outcomes[i]), path) })
@@ -193,10 +193,16 @@ func (r hostileRequest) send(t *testing.T, client *http.Client, base, path strin
 	return o
 }
 
+// These runtime metrics measure the heap, with its garbage or as of the last collection.
+const (
+	wholeHeap = "/memory/classes/heap/objects:bytes"
+	liveHeap  = "/gc/heap/live:bytes"
+)
+
 // peakGrowth returns by how much the heap and the stacks grow at most while f runs. Frequent collections keep garbage from adding much.
-func peakGrowth(f func()) int64 {
+func peakGrowth(heap string, f func()) int64 {
 	samples := []runtimemetrics.Sample{
-		{Name: "/memory/classes/heap/objects:bytes"},
+		{Name: heap},
 		{Name: "/memory/classes/heap/stacks:bytes"},
 	}
 	inUse := func() int64 {
