@@ -7,6 +7,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/barograph-db/barograph/storage/base/fields"
 	"github.com/barograph-db/barograph/storage/index"
 	"github.com/barograph-db/barograph/storage/keys"
 	"github.com/barograph-db/barograph/storage/series"
@@ -48,8 +49,12 @@ func (p *Part) LabelNames(r pebble.Reader, sel series.Selector) ([]string, error
 
 // LabelValues is LabelNames for the values of a label.
 func (p *Part) LabelValues(r pebble.Reader, name string, sel series.Selector) ([]string, error) {
-	values, err := p.remembered(r, "values\x00"+name+"\x00", sel, func(s *source) ([]string, error) {
-		return index.LabelValues(s, sel.Take, name)
+	filter, selecting := index.SplitMatchers(name, sel.Matchers)
+	sel.Matchers = selecting
+	about := fields.AppendText(fields.AppendText([]byte("values\x00"), name), series.AppendMatchersKey(nil, filter))
+
+	values, err := p.remembered(r, string(about), sel, func(s *source) ([]string, error) {
+		return index.LabelValues(s, sel.Take, name, filter)
 	})
 	if err != nil {
 		return nil, fmt.Errorf("label values of part %s: %w", p.meta.Part, err)

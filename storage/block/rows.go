@@ -129,28 +129,72 @@ func (d *rowDecoder) readShape() {
 	d.shapes = append(d.shapes, d.readRefs(s, d.c.Count(1)))
 }
 
+// A selection decodes all earlier rows of a block to reach one, so readRefs and readChanged are most of its cost. They keep the
+// rest of the block in a local variable, and leave only long numbers and the end of the block to the Reader.
+
 func (d *rowDecoder) readRefs(dst []uint32, n int) []uint32 {
 	if n > len(d.c.Rest) {
 		d.c.Invalid()
 		return dst
 	}
+
+	rest := d.c.Rest
 	for range n {
-		dst = append(dst, uint32(d.c.UpTo(math.MaxUint32)))
+		ref, length := shortRef(rest)
+		if length > maxShortRef {
+			ref, rest = d.longRef(rest)
+		} else {
+			rest = rest[length:]
+		}
+		dst = append(dst, ref)
 	}
+	d.c.Rest = rest
 	return dst
 }
 
 func (d *rowDecoder) readChanged() {
 	mask := d.c.Bytes(uint64(maskLen(len(d.values))))
+	rest, values, same := d.c.Rest, d.values, d.same
 	for i, bits := range mask {
 		for ; bits != 0; bits &= bits - 1 {
 			at := i*8 + mathbits.TrailingZeros8(bits)
-			if at >= len(d.values) {
+			if at >= len(values) {
 				d.c.Invalid()
 				return
 			}
-			d.values[at] = uint32(d.c.UpTo(math.MaxUint32))
-			d.same = min(d.same, at)
+
+			ref, length := shortRef(rest)
+			if length > maxShortRef {
+				ref, rest = d.longRef(rest)
+			} else {
+				rest = rest[length:]
+			}
+			values[at], same = ref, min(same, at)
 		}
 	}
+	d.c.Rest, d.same = rest, same
+}
+
+// maxShortRef is the length of the longest uvarint that shortRef decodes.
+const maxShortRef = 4
+
+// shortRef decodes the uvarint at the start of b. It does not branch on its length, which varies from one symbol to the next. The
+// length is above maxShortRef if it has not decoded it.
+func shortRef(b []byte) (ref uint32, length int) {
+	word := ^uint32(0)
+	if len(b) >= maxShortRef {
+		word = binary.LittleEndian.Uint32(b)
+	}
+
+	// The last byte is the first one without its highest bit.
+	ends := ^word & 0x80808080
+	word &= (ends - 1) ^ ends
+	return word&0x7f | word>>1&0x3f80 | word>>2&0x1fc000 | word>>3&0xfe00000, mathbits.TrailingZeros32(ends)/8 + 1
+}
+
+// longRef decodes any symbol number at the start of b.
+func (d *rowDecoder) longRef(b []byte) (ref uint32, rest []byte) {
+	d.c.Rest = b
+	ref = uint32(d.c.UpTo(math.MaxUint32))
+	return ref, d.c.Rest
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/barograph-db/barograph/storage/base/excerpt"
+	"github.com/barograph-db/barograph/storage/index"
 	"github.com/barograph-db/barograph/storage/keys"
 )
 
@@ -76,31 +77,62 @@ func (s *source) visible(b *roaring.Bitmap) *roaring.Bitmap {
 
 // Postings returns the postings of a label; nil if there are none, or all are hidden.
 func (s *source) Postings(name, value string) (*roaring.Bitmap, error) {
-	b, err := s.postings(name, value)
-	if b == nil || s.visible(b).IsEmpty() {
+	row, err := s.row(name, value)
+	if row == nil {
 		return nil, err
-	}
-	return b, nil
-}
-
-func (s *source) postings(name, value string) (*roaring.Bitmap, error) {
-	s.key = keys.AppendPosting(s.key[:0], s.part.meta.Part, name, value)
-	it := s.walk
-	if it == nil || !bytes.Equal(it.Key(), s.key) {
-		var err error
-		if it, err = s.seek(); it == nil {
-			return nil, err
-		}
-	}
-	row, err := it.ValueAndErr()
-	if err != nil {
-		return nil, s.part.readError("postings of "+clip(name), err)
 	}
 	b, err := decodePostings(bytes.Clone(row), s.header.count())
 	if err != nil {
 		return nil, s.part.readError("postings of "+clip(name), err)
 	}
+	if s.visible(b).IsEmpty() {
+		return nil, nil
+	}
 	return b, nil
+}
+
+// AddPostings adds the postings of a label to a union, without hidden series.
+func (s *source) AddPostings(name, value string, to *index.Union) error {
+	row, err := s.row(name, value)
+	if row == nil {
+		return err
+	}
+	if !areShort(row) {
+		b, err := s.Postings(name, value)
+		if b != nil {
+			to.AddBitmap(b)
+		}
+		return err
+	}
+
+	ordinals, err := s.only.listAccepted(row)
+	if err != nil {
+		return s.part.readError("postings of "+clip(name), err)
+	}
+	to.AddSeries(ordinals)
+	return nil
+}
+
+// row returns the encoded postings of a label, which are valid until the next call; nil if there are none.
+func (s *source) row(name, value string) ([]byte, error) {
+	s.key = keys.AppendPosting(s.key[:0], s.part.meta.Part, name, value)
+	it := s.walk
+	if it == nil || !bytes.Equal(it.Key(), s.key) {
+		var err error
+		it, err = s.seek()
+		if it == nil {
+			return nil, err
+		}
+	}
+
+	row, err := it.ValueAndErr()
+	if err == nil && len(row) == 0 {
+		err = decodeErrorf("the row is empty")
+	}
+	if err != nil {
+		return nil, s.part.readError("postings of "+clip(name), err)
+	}
+	return row, nil
 }
 
 // WithName returns the series that have a label name; nil if the part has no postings for it.
@@ -136,14 +168,15 @@ func (s *source) seek() (*pebble.Iterator, error) {
 	return nil, nil
 }
 
-// Values calls fn with the values of a label. It reads only keys, unless something is hidden. While fn runs, calling
-// Postings with its value needs no lookup.
-func (s *source) Values(name string, fn func(value string) bool) error {
+// Values calls fn with the values of a label that have a prefix. It reads only keys, unless something is hidden. While fn runs,
+// the postings of its value need no lookup.
+func (s *source) Values(name, prefix string, fn func(value string) bool) error {
 	if s.isEmpty() {
 		return nil
 	}
 
-	start, end := keys.PostingsSpan(s.part.meta.Part, name)
+	start, end := keys.PostingsSpan(s.part.meta.Part, name, prefix)
+	valueOffset := len(start) - len(prefix)
 	it, err := s.part.scan(s.reader, start, end)
 	if err != nil {
 		return err
@@ -164,7 +197,7 @@ func (s *source) Values(name string, fn func(value string) bool) error {
 		if err != nil {
 			return s.part.readError("postings of "+clip(name), err)
 		}
-		if used && !fn(string(it.Key()[len(start):])) {
+		if used && !fn(string(it.Key()[valueOffset:])) {
 			return nil
 		}
 	}
@@ -214,7 +247,7 @@ func (s *source) namesFromPostings(fn func(name string) bool) error {
 
 		name, used := string(k.Name), s.only.ordinals == nil
 		if !used {
-			err := s.Values(name, func(string) bool {
+			err := s.Values(name, "", func(string) bool {
 				used = true
 				return false
 			})
@@ -225,7 +258,7 @@ func (s *source) namesFromPostings(fn func(name string) bool) error {
 		if used && !fn(name) {
 			return nil
 		}
-		_, behind := keys.PostingsSpan(s.part.meta.Part, name)
+		_, behind := keys.PostingsSpan(s.part.meta.Part, name, "")
 		ok = it.SeekGE(behind)
 	}
 	if err := it.Error(); err != nil {

@@ -10,9 +10,10 @@
 //
 // A missing label is a label with an empty value, as everywhere in Prometheus. So a matcher that does not match "" selects
 // series that have the label with a matching value: the union of those postings. A matcher that matches "" excludes series
-// that have the label with a value that does not match: those postings are subtracted. Selective matchers go first. Later
-// ones are intersected with the rest value by value, so that a regular expression over many values never joins all their
-// postings.
+// that have the label with a value that does not match: those postings are subtracted. Selective matchers go first, and
+// a Union joins the postings of each later one without making a bitmap for each value.
+//
+// When the values of a label are listed, the matchers on that label only filter them (ValueFilter).
 //
 // # Mem
 //

@@ -194,9 +194,9 @@ func TestAgainstModel(t *testing.T) {
 		for range 60 {
 			var ms []*labels.Matcher
 			for range rng.IntN(4) {
-				name := []string{"__name__", "a", "b", "c", "none"}[rng.IntN(5)]
+				name := []string{"__name__", "a", "b", "c", "none", "unique"}[rng.IntN(6)]
 				kind := labels.MatchType(rng.IntN(4))
-				value := []string{"", "v1", pick(20), "v1|v2", "v(1|2|)", ".*", ".+", "v1.*", "V1", "|v3"}[rng.IntN(10)]
+				value := []string{"", "v1", pick(20), "v1|v2", "v(1|2|)", ".*", ".+", "v1.*", "V1", "|v3", "1.*", ".*[27]", "(?i)V1.*"}[rng.IntN(13)]
 				ms = append(ms, labels.MustNewMatcher(kind, name, value))
 			}
 			if rng.IntN(3) == 0 {
@@ -206,13 +206,14 @@ func TestAgainstModel(t *testing.T) {
 			got, err := index.Select(m, ms)
 			require.NoError(t, err)
 			require.ElementsMatch(t, want, got.ToArray(), "%v", ms)
-			names, err := index.LabelNames(m, nil, ms...)
+			names, err := index.LabelNames(m, nil)
 			require.NoError(t, err)
-			require.Equal(t, md.names(want), names, "%v", ms)
+			require.Equal(t, md.names(md.selected(nil)), names)
 			name := []string{"__name__", "a", "none"}[rng.IntN(3)]
-			values, err := index.LabelValues(m, nil, name, ms...)
+			filter, _ := index.SplitMatchers(name, ms)
+			values, err := index.LabelValues(m, nil, name, filter)
 			require.NoError(t, err)
-			require.ElementsMatch(t, md.values(want, name), values, "%s %v", name, ms)
+			require.ElementsMatch(t, md.values(md.selected(filter), name), values, "%s %v", name, filter)
 			require.True(t, slices.IsSorted(values))
 
 			// Some of them are present.
@@ -253,7 +254,13 @@ func TestAgainstModel(t *testing.T) {
 			for _, name := range []string{name, "unique"} {
 				known = some(md.values(want, name))
 				slices.Sort(known)
-				values, err = m.LabelValues(name, index.LabelSearch{Known: known, Within: within, Present: in})
+				filter, selecting := index.SplitMatchers(name, ms)
+				search := index.LabelSearch{Known: known, Filter: filter, Present: in}
+				if len(selecting) > 0 {
+					search.Within, err = index.Select(m, selecting)
+					require.NoError(t, err)
+				}
+				values, err = m.LabelValues(name, search)
 				require.NoError(t, err)
 				require.ElementsMatch(t, without(md.values(want, name), known), values, "%s %v", name, ms)
 				require.True(t, slices.IsSorted(values))
@@ -298,6 +305,8 @@ func TestStats(t *testing.T) {
 	require.Empty(t, m.Stats(0).SeriesByPair)
 }
 
+var allPresent = index.Present{Has: func(uint32) bool { return true }}
+
 func TestGuardEndsEvaluation(t *testing.T) {
 	m := index.NewMem()
 	for i := range uint32(1000) {
@@ -313,8 +322,13 @@ func TestGuardEndsEvaluation(t *testing.T) {
 	})
 	_, err := index.Select(src, matchers(t, "i=~.*7.*"))
 	require.ErrorIs(t, err, enough)
-	_, err = index.LabelValues(src, nil, "i", matchers(t, "i!~.*7.*")...)
+	rejectsAll := matchers(t, "i=~.*x")
+	_, err = index.LabelValues(src, nil, "i", rejectsAll)
 	require.ErrorIs(t, err, enough)
+	for _, within := range []*roaring.Bitmap{nil, m.All()} {
+		_, err = m.LabelValues("i", index.LabelSearch{Within: within, Filter: rejectsAll, Present: allPresent, Take: func(int64) error { return enough }})
+		require.ErrorIs(t, err, enough)
+	}
 	numbers := make([]string, 500)
 	for i := range numbers {
 		numbers[i] = fmt.Sprint(i)
@@ -367,7 +381,7 @@ func TestConcurrent(t *testing.T) {
 					t.Errorf("half a batch is visible: %d, %v", both.GetCardinality(), err)
 					return
 				}
-				values, err := index.LabelValues(m, nil, "i", matchers(t, "part=1")...)
+				values, err := m.LabelValues("i", index.LabelSearch{Present: allPresent})
 				if err != nil || !slices.IsSorted(values) {
 					t.Errorf("values are not sorted: %v", err)
 					return
@@ -401,7 +415,7 @@ func TestConcurrent(t *testing.T) {
 	require.Equal(t, 1200, m.Stats(1).Series)
 }
 
-// TestManyValues matches more values than are joined at one time: in all series, and in those that another matcher
+// TestManyValues matches more values than are joined as bitmaps: in all series, and in those that another matcher
 // left.
 func TestManyValues(t *testing.T) {
 	const count = 5000
@@ -433,15 +447,83 @@ func TestTake(t *testing.T) {
 		taken += n
 		return nil
 	}
-	_, err := index.LabelValues(m, take, "i")
+	_, err := index.LabelValues(m, take, "i", nil)
 	require.ErrorIs(t, err, full)
 	require.Greater(t, taken, int64(3900))
 	taken = 4000
 	_, err = index.LabelNames(m, take)
 	require.ErrorIs(t, err, full)
 	taken = 0
-	names, err := index.LabelNames(m, take, matchers(t, "i=1")...)
+	names, err := index.LabelNames(m, take)
 	require.NoError(t, err)
 	require.Equal(t, []string{"i"}, names)
 	require.Positive(t, taken)
+
+	// Values that the filter rejects take no memory.
+	selective := matchers(t, "i=~.*99")
+	for _, within := range []*roaring.Bitmap{nil, m.All()} {
+		taken = 0
+		values, err := m.LabelValues("i", index.LabelSearch{Within: within, Filter: selective, Present: allPresent, Take: take})
+		require.NoError(t, err)
+		require.Len(t, values, 10)
+	}
+	taken = 0
+	values, err := index.LabelValues(m, take, "i", selective)
+	require.NoError(t, err)
+	require.Len(t, values, 10)
+}
+
+// A slow regular expression must not keep new series waiting.
+func TestMatchingHoldsNoLock(t *testing.T) {
+	m := index.NewMem()
+	next := uint32(0)
+	addSeries := func() {
+		add(m, next, "i", fmt.Sprint(next))
+		next++
+	}
+	for range 1000 {
+		addSeries()
+	}
+
+	// Each check adds a series, which would never return while the lock is held.
+	take := func(int64) error {
+		addSeries()
+		return nil
+	}
+	sevens := matchers(t, "i=~.*7")
+	_, err := index.Select(index.Guard(m, func() error { return take(0) }), sevens)
+	require.NoError(t, err)
+	for _, within := range []*roaring.Bitmap{nil, m.All()} {
+		_, err = m.LabelValues("i", index.LabelSearch{Within: within, Filter: sevens, Present: allPresent, Take: take})
+		require.NoError(t, err)
+	}
+	require.Greater(t, next, uint32(1020))
+}
+
+// While values are listed, their numbers may go to other labels.
+func TestValuesThatAreRemovedDuringASearch(t *testing.T) {
+	const count, kept = 1000, 500
+	m := index.NewMem()
+	var want []string
+	for i := range uint32(count) {
+		add(m, i, "i", fmt.Sprintf("%04d", i))
+		if i < kept {
+			want = append(want, fmt.Sprintf("%04d", i))
+		}
+	}
+
+	replace := sync.OnceFunc(func() {
+		gone := roaring.New()
+		gone.AddRange(kept, count)
+		m.Remove(gone)
+		for i := uint32(kept); i < count-10; i++ {
+			add(m, i, "other", fmt.Sprintf("%04d", i))
+		}
+	})
+	values, err := m.LabelValues("i", index.LabelSearch{Present: allPresent, Take: func(int64) error {
+		replace()
+		return nil
+	}})
+	require.NoError(t, err)
+	require.Equal(t, want, values)
 }

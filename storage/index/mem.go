@@ -34,7 +34,7 @@ type name struct {
 	pairs []uint32
 	// ordered has the sorted values of pairs[:len(ordered)], for readers to use without the lock. It is immutable; readers
 	// that need the values merge in the missing ones.
-	ordered []string
+	ordered []labelValue
 	// removals counts the removals from pairs, after which ordered is rebuilt.
 	removals uint32
 }

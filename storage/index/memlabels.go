@@ -23,6 +23,7 @@ type Present struct {
 type LabelSearch struct {
 	Within  *roaring.Bitmap // the series to search; nil means all
 	Known   []string        // sorted results that are not looked for
+	Filter  ValueFilter     // for a search of values
 	Present Present
 	Take    func(bytes int64) error // called before memory is allocated; may be nil
 }
@@ -30,45 +31,28 @@ type LabelSearch struct {
 // labelRun is the number of values or series checked while holding the lock.
 const labelRun = 256
 
-// except returns the elements of a that are not in b. Both are sorted and not modified.
-func except(a, b []string) []string {
-	if len(b) == 0 {
-		return a
-	}
-	var out []string
-	for _, v := range a {
-		for len(b) > 0 && b[0] < v {
-			b = b[1:]
-		}
-		if len(b) == 0 || b[0] != v {
-			out = append(out, v)
-		}
-	}
-	return out
-}
-
 // LabelValues returns the sorted values of the label in present series, except known ones.
 func (m *Mem) LabelValues(name string, search LabelSearch) ([]string, error) {
 	const perSeries = 4 // Checking a series is cheaper than looking up a value.
-	s := labelSearch{LabelSearch: search, mem: m}
-	all := m.values(name)
+	s := m.newLabelSearch(search)
+	all := withPrefix(m.values(name), s.Filter.prefix())
 	if s.Within != nil && s.Within.GetCardinality() < perSeries*uint64(len(all)) {
 		return s.valuesOfSeries(name)
 	}
-	return s.valuesInUse(name, except(all, s.Known))
+	return s.valuesInUse(name, all, s.Known)
 }
 
 // LabelNames is LabelValues for label names.
 func (m *Mem) LabelNames(search LabelSearch) ([]string, error) {
-	s := labelSearch{LabelSearch: search, mem: m}
-	missing := except(m.names(), s.Known)
+	s := m.newLabelSearch(search)
+	missing := slices.DeleteFunc(m.names(), s.isKnown)
 	if s.Within != nil && len(missing) > 0 {
 		return s.namesOfSeries(missing)
 	}
 	var names []string
 	s.first = true
 	for _, name := range missing {
-		found, err := s.valuesInUse(name, m.values(name))
+		found, err := s.valuesInUse(name, m.values(name), nil)
 		if err != nil {
 			return nil, err
 		}
@@ -82,9 +66,32 @@ func (m *Mem) LabelNames(search LabelSearch) ([]string, error) {
 type labelSearch struct {
 	LabelSearch
 	mem     *Mem
+	guard   *guarded
 	absent  int  // number of checked series without samples
 	settled bool // Every series in Within is present.
 	first   bool // One value suffices.
+}
+
+func (m *Mem) newLabelSearch(search LabelSearch) *labelSearch {
+	s := &labelSearch{LabelSearch: search, mem: m}
+	s.guard, s.Take = guardedBy(m, search.Take)
+	return s
+}
+
+func (s *labelSearch) isKnown(text string) bool {
+	_, known := slices.BinarySearch(s.Known, text)
+	return known
+}
+
+// accepts applies the filter to a value. That may take long, so the caller must not hold the lock.
+func (s *labelSearch) accepts(value string) (bool, error) {
+	if len(s.Filter) == 0 {
+		return true, nil
+	}
+	if err := s.guard.visit(value); err != nil {
+		return false, err
+	}
+	return s.Filter.accepts(value), nil
 }
 
 // has reports whether a series of Within is present.
@@ -109,11 +116,8 @@ func (s *labelSearch) settle() {
 	s.Within, s.settled = all, true
 }
 
-// hold calls take for the memory of that many strings, of which found are the last ones.
+// hold calls Take for the memory of some results.
 func (s *labelSearch) hold(found []string) error {
-	if s.Take == nil {
-		return nil
-	}
 	bytes := int64(0)
 	for _, v := range found {
 		bytes += int64(len(v)) + stringBytes
@@ -121,14 +125,30 @@ func (s *labelSearch) hold(found []string) error {
 	return s.Take(bytes)
 }
 
-// valuesInUse returns the values that a present series has.
-func (s *labelSearch) valuesInUse(name string, values []string) ([]string, error) {
+// valuesInUse returns those of the sorted values that the filter accepts and a present series has, except the known ones.
+func (s *labelSearch) valuesInUse(name string, values []labelValue, known []string) ([]string, error) {
 	var found []string
-	for len(values) > 0 {
-		run := values[:min(len(values), labelRun)]
-		values = values[len(run):]
+	candidates := make([]labelValue, 0, min(len(values), labelRun))
+	for run := range slices.Chunk(values, labelRun) {
+		candidates = candidates[:0]
+		for _, value := range run {
+			for len(known) > 0 && known[0] < value.text {
+				known = known[1:]
+			}
+			if len(known) > 0 && known[0] == value.text {
+				continue
+			}
+			accepted, err := s.accepts(value.text)
+			if err != nil {
+				return nil, err
+			}
+			if accepted {
+				candidates = append(candidates, value)
+			}
+		}
+
 		before := len(found)
-		found = s.runInUse(found, name, run)
+		found = s.appendInUse(found, name, candidates)
 		if err := s.hold(found[before:]); err != nil {
 			return nil, err
 		}
@@ -139,19 +159,18 @@ func (s *labelSearch) valuesInUse(name string, values []string) ([]string, error
 	return found, nil
 }
 
-func (s *labelSearch) runInUse(found []string, name string, run []string) []string {
+// appendInUse appends the values that a present series has.
+func (s *labelSearch) appendInUse(found []string, name string, values []labelValue) []string {
 	m := s.mem
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	number, ok := m.mu.numbers[name]
-	if !ok {
-		return found
-	}
-	var text []byte
-	for _, value := range run {
-		text = append(text[:0], value...)
-		if n, ok := m.mu.pairs.find(number, text, hashPair(number, text)); ok && s.any(&m.mu.pairs.at(n).postings) {
-			found = append(found, value)
+	number := m.mu.numbers[name]
+	for _, value := range values {
+		// The value may have been removed since it was listed, and its number given to another label.
+		p := m.mu.pairs.at(value.pair)
+		isCurrent := p.len() > 0 && p.name == number && p.value() == value.text
+		if isCurrent && s.any(&p.postings) {
+			found = append(found, value.text)
 			if s.first {
 				break
 			}
@@ -187,45 +206,67 @@ func (s *labelSearch) any(p *postings) bool {
 func (s *labelSearch) valuesOfSeries(name string) ([]string, error) {
 	m := s.mem
 	var (
-		found    []string
-		last     = ^uint32(0) // Neighbours mostly have the same label.
-		removals uint32
+		found, candidates []string
+		seen              roaring.Bitmap // labels by number
+		removals          uint32
 	)
-	seen := make(map[uint32]bool, min(labelRun, s.Within.GetCardinality())) // labels by number
-	err := s.each(func(id uint32) {
+	collect := func(run []uint32) {
 		number, ok := m.mu.numbers[name]
 		if !ok {
 			return
 		}
-		if now := m.mu.names[number].removals; now != removals { // The number may belong to another label now.
-			removals, last = now, ^uint32(0)
-			clear(seen)
+		if now := m.mu.names[number].removals; now != removals { // A number may belong to another label now.
+			removals = now
+			seen.Clear()
 		}
-		for n := range pairNumbers(m.mu.sets.get(id)) {
-			if n == last {
-				return
-			}
-			if p := m.mu.pairs.at(n); p.name == number {
-				if !seen[n] {
-					if _, known := slices.BinarySearch(s.Known, p.value()); known {
-						seen[n] = true
-					} else if s.has(id) {
-						seen[n] = true
-						found = append(found, p.value())
-					}
+
+		last := ^uint32(0) // Neighbours mostly have the same label.
+		for _, id := range run {
+			for n := range pairNumbers(m.mu.sets.get(id)) {
+				if n == last {
+					break
 				}
-				if seen[n] {
+				p := m.mu.pairs.at(n)
+				if p.name != number {
+					continue
+				}
+
+				switch {
+				case seen.Contains(n):
 					last = n
+				case s.isKnown(p.value()):
+					seen.Add(n)
+				case s.has(id):
+					seen.Add(n)
+					candidates = append(candidates, p.value())
 				}
-				return
+				break
 			}
 		}
-	}, func() bool { return false })
-	if err == nil {
-		err = s.hold(found)
+	}
+
+	for run := range s.runs {
+		m.mu.RLock()
+		candidates = candidates[:0]
+		collect(run)
+		m.mu.RUnlock()
+
+		before := len(found)
+		for _, value := range candidates {
+			accepted, err := s.accepts(value)
+			if err != nil {
+				return nil, err
+			}
+			if accepted {
+				found = append(found, value)
+			}
+		}
+		if err := s.hold(found[before:]); err != nil {
+			return nil, err
+		}
 	}
 	slices.Sort(found)
-	return slices.Compact(found), err
+	return slices.Compact(found), nil
 }
 
 // namesOfSeries collects the missing names from the labels of the series until all are found.
@@ -235,7 +276,7 @@ func (s *labelSearch) namesOfSeries(missing []string) ([]string, error) {
 		names []string
 		seen  []bool // by number: found, or not missing
 	)
-	err := s.each(func(id uint32) {
+	collect := func(id uint32) {
 		set := m.mu.sets.get(id)
 		for number := len(seen); number < len(m.mu.names); number++ {
 			_, wanted := slices.BinarySearch(missing, m.mu.names[number].text)
@@ -254,35 +295,34 @@ func (s *labelSearch) namesOfSeries(missing []string) ([]string, error) {
 				names = append(names, m.mu.names[name].text)
 			}
 		}
-	}, func() bool { return len(names) == len(missing) })
-	if err == nil {
-		err = s.hold(names)
+	}
+
+	for run := range s.runs {
+		before := len(names)
+		m.mu.RLock()
+		for _, id := range run {
+			collect(id)
+		}
+		m.mu.RUnlock()
+
+		if err := s.hold(names[before:]); err != nil {
+			return nil, err
+		}
+		if len(names) == len(missing) {
+			break
+		}
 	}
 	slices.Sort(names)
-	return names, err
+	return names, nil
 }
 
-// each calls fn under the lock for each series in Within, until done returns true. It releases the lock in between.
-func (s *labelSearch) each(fn func(id uint32), done func() bool) error {
+// runs yields the series in Within, as many at a time as may be checked while holding the lock.
+func (s *labelSearch) runs(yield func(run []uint32) bool) {
 	buf := make([]uint32, min(labelRun, s.Within.GetCardinality()))
 	for it := s.Within.ManyIterator(); ; {
 		run := buf[:it.NextMany(buf)]
-		if len(run) == 0 {
-			return nil
-		}
-		if s.Take != nil {
-			if err := s.Take(0); err != nil {
-				return err
-			}
-		}
-		s.mem.mu.RLock()
-		for _, id := range run {
-			fn(id)
-		}
-		ended := done()
-		s.mem.mu.RUnlock()
-		if ended {
-			return nil
+		if len(run) == 0 || !yield(run) {
+			return
 		}
 	}
 }

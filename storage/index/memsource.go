@@ -2,6 +2,8 @@ package index
 
 import (
 	"slices"
+	"sort"
+	"strings"
 
 	"github.com/RoaringBitmap/roaring/v2"
 )
@@ -19,22 +21,50 @@ func (m *Mem) All() *roaring.Bitmap {
 func (m *Mem) Postings(name, value string) (*roaring.Bitmap, error) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
+	p := m.findLocked(name, value)
+	if p == nil {
+		return nil, nil
+	}
+	return p.read(), nil
+}
+
+// AddPostings implements Source.
+func (m *Mem) AddPostings(name, value string, to *Union) error {
+	var long *roaring.Bitmap
+	m.mu.RLock()
+	switch p := m.findLocked(name, value); {
+	case p == nil:
+	case p.many == nil:
+		to.AddSeries(p.few)
+	default:
+		long = p.read()
+	}
+	m.mu.RUnlock()
+
+	if long != nil {
+		to.AddBitmap(long)
+	}
+	return nil
+}
+
+// findLocked returns a label, or nil if no series has it.
+func (m *Mem) findLocked(name, value string) *pair {
 	number, ok := m.mu.numbers[name]
 	if !ok {
-		return nil, nil
+		return nil
 	}
 	text := []byte(value)
 	n, ok := m.mu.pairs.find(number, text, hashPair(number, text))
 	if !ok {
-		return nil, nil
+		return nil
 	}
-	return m.mu.pairs.at(n).read(), nil
+	return m.mu.pairs.at(n)
 }
 
 // Values implements Source. fn runs without the index's lock, on the values at the time of the call.
-func (m *Mem) Values(name string, fn func(value string) bool) error {
-	for _, value := range m.values(name) {
-		if !fn(value) {
+func (m *Mem) Values(name, prefix string, fn func(value string) bool) error {
+	for _, value := range withPrefix(m.values(name), prefix) {
+		if !fn(value.text) {
 			break
 		}
 	}
@@ -81,9 +111,21 @@ func (m *Mem) names() []string {
 	return names
 }
 
+// labelValue is a value of a label, with the number that its pair had when it was listed.
+type labelValue struct {
+	text string
+	pair uint32
+}
+
+// withPrefix returns those of some sorted values that have a prefix.
+func withPrefix(values []labelValue, prefix string) []labelValue {
+	values = values[sort.Search(len(values), func(i int) bool { return values[i].text >= prefix }):]
+	return values[:sort.Search(len(values), func(i int) bool { return !strings.HasPrefix(values[i].text, prefix) })]
+}
+
 // values returns the sorted values of a name, which are read-only. New values are sorted and merged into a copy without
 // holding the lock, since that may take long.
-func (m *Mem) values(name string) []string {
+func (m *Mem) values(name string) []labelValue {
 	m.mu.RLock()
 	number, ok := m.mu.numbers[name]
 	if !ok {
@@ -91,15 +133,15 @@ func (m *Mem) values(name string) []string {
 		return nil
 	}
 	owner := m.mu.names[number]
-	var fresh []string
+	var fresh []labelValue
 	for _, n := range owner.pairs[len(owner.ordered):] {
-		fresh = append(fresh, m.mu.pairs.at(n).value())
+		fresh = append(fresh, labelValue{text: m.mu.pairs.at(n).value(), pair: n})
 	}
 	m.mu.RUnlock()
 	if len(fresh) == 0 {
 		return owner.ordered
 	}
-	slices.Sort(fresh)
+	slices.SortFunc(fresh, func(a, b labelValue) int { return strings.Compare(a.text, b.text) })
 	ordered := merged(owner.ordered, fresh)
 
 	m.mu.Lock()
@@ -111,13 +153,13 @@ func (m *Mem) values(name string) []string {
 	return ordered
 }
 
-func merged(a, b []string) []string {
+func merged(a, b []labelValue) []labelValue {
 	if len(a) == 0 {
 		return b
 	}
-	out := make([]string, 0, len(a)+len(b))
+	out := make([]labelValue, 0, len(a)+len(b))
 	for len(a) > 0 && len(b) > 0 {
-		if a[0] < b[0] {
+		if a[0].text < b[0].text {
 			out, a = append(out, a[0]), a[1:]
 		} else {
 			out, b = append(out, b[0]), b[1:]

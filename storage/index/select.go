@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"slices"
-	"strings"
 
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/prometheus/common/model"
@@ -129,61 +128,49 @@ func (s *selection) keepValue(name, value string) error {
 
 // keep keeps the series that have the label with a value that m matches.
 func (s *selection) keep(m *labels.Matcher) error {
-	// There may be as many values as series, and a bitmap takes hundreds of bytes, so they are joined in batches.
-	const atOnce = 1024
-	var parts []*roaring.Bitmap
-	join := func() *roaring.Bitmap { return roaring.FastOr(parts...) }
-	err := s.each(m, true, func(p *roaring.Bitmap) {
-		if len(parts) == atOnce {
-			parts = append(parts[:0], join())
-		}
-		switch {
-		case s.left == nil:
-			parts = append(parts, p)
-		case s.left.Intersects(p):
-			parts = append(parts, roaring.And(s.left, p))
-		}
-	})
+	found, err := s.join(m, true)
 	if err != nil {
 		return err
 	}
-	s.left = join()
+	if s.left != nil {
+		found.And(s.left)
+	}
+	s.left = found
 	return nil
 }
 
 // drop removes the series that have the label with a value that m does not match.
 func (s *selection) drop(m *labels.Matcher) error {
-	return s.each(m, false, func(p *roaring.Bitmap) {
-		if s.left == nil {
-			s.left = s.src.All().Clone()
-		}
-		s.left.AndNot(p)
-	})
+	found, err := s.join(m, false)
+	if err != nil {
+		return err
+	}
+	if s.left == nil {
+		s.left = s.src.All().Clone()
+	}
+	s.left.AndNot(found)
+	return nil
 }
 
-// each calls fn with the postings of each value that m matches or, if matching is false, does not match.
-func (s *selection) each(m *labels.Matcher, matching bool, fn func(p *roaring.Bitmap)) error {
-	if s.names != nil && treatsValuesAlike(m) {
-		if m.Matches("any") != matching {
-			return nil
-		}
-		p, err := s.names.WithName(m.Name)
-		if err != nil {
-			return err
-		}
-		if p != nil {
-			fn(p)
-			return nil
+// join returns the series with a value that m matches or, if matching is false, does not match. It may leave out those that are
+// no longer selected. The caller owns the result.
+func (s *selection) join(m *labels.Matcher, matching bool) (*roaring.Bitmap, error) {
+	if treatsValuesAlike(m) && m.Matches("any") != matching {
+		return roaring.New(), nil
+	}
+	if treatsValuesAlike(m) && s.names != nil {
+		found, err := s.names.WithName(m.Name)
+		if err != nil || found != nil {
+			return found, err
 		}
 	}
 
-	return eachValue(s.src, m, matching, func(value string) error {
-		p, err := s.src.Postings(m.Name, value)
-		if err == nil && p != nil {
-			fn(p)
-		}
-		return err
-	})
+	union := Union{within: s.left}
+	err := eachValue(s.src, m, matching, func(value string) error { return s.src.AddPostings(m.Name, value, &union) })
+	if err != nil {
+		return nil, err
+	}
+	return union.bitmap(), nil
 }
 
 // treatsValuesAlike reports whether m gives the same result for all values that are not empty.
@@ -209,15 +196,13 @@ func eachValue(src Source, m *labels.Matcher, matching bool, fn func(value strin
 		return eachListed(src, m.Name, slices.Compact(listed), fn)
 	}
 
+	// The values that the regular expression itself matches have its prefix.
 	prefix := ""
-	if matching && m.Type == labels.MatchRegexp {
+	if matching == (m.Type == labels.MatchRegexp) {
 		prefix = m.Prefix()
 	}
 	var failed error
-	err := src.Values(m.Name, func(value string) bool {
-		if !strings.HasPrefix(value, prefix) {
-			return value < prefix // There are no more matches after the prefix.
-		}
+	err := src.Values(m.Name, prefix, func(value string) bool {
 		if m.Matches(value) == matching {
 			failed = fn(value)
 		}
@@ -239,7 +224,7 @@ func eachListed(src Source, name string, listed []string, fn func(value string) 
 	if len(listed) >= long {
 		var failed error
 		ended, left := true, perLookup*len(listed)
-		err := src.Values(name, func(value string) bool {
+		err := src.Values(name, "", func(value string) bool {
 			for len(listed) > 0 && listed[0] < value {
 				listed = listed[1:]
 			}

@@ -8,15 +8,17 @@ type Source interface {
 	All() *roaring.Bitmap
 	// Postings returns the series with this label; nil if there are none.
 	Postings(name, value string) (*roaring.Bitmap, error)
-	// Values calls fn for each value of the label name in order until it returns false.
-	Values(name string, fn func(value string) bool) error
+	// AddPostings adds the series with this label to a union.
+	AddPostings(name, value string, to *Union) error
+	// Values calls fn in order for each value of the label name that has the prefix, until it returns false.
+	Values(name, prefix string, fn func(value string) bool) error
 	// Names calls fn for each label name in order until it returns false.
 	Names(fn func(name string) bool) error
 }
 
 // nameSource is a Source that may know the series with a label name without going through its values.
 type nameSource interface {
-	// WithName returns the series that have the label with any value; nil if it does not know them.
+	// WithName returns the series that have the label with any value; nil if it does not know them. The caller owns the result.
 	WithName(name string) (*roaring.Bitmap, error)
 }
 
@@ -49,9 +51,9 @@ func (g *guarded) visit(value string) error {
 	return g.check()
 }
 
-func (g *guarded) Values(name string, fn func(value string) bool) error {
+func (g *guarded) Values(name, prefix string, fn func(value string) bool) error {
 	var failed error
-	err := g.Source.Values(name, func(value string) bool {
+	err := g.Source.Values(name, prefix, func(value string) bool {
 		failed = g.visit(value)
 		return failed == nil && fn(value)
 	})
@@ -66,4 +68,11 @@ func (g *guarded) Postings(name, value string) (*roaring.Bitmap, error) {
 		return nil, err
 	}
 	return g.Source.Postings(name, value)
+}
+
+func (g *guarded) AddPostings(name, value string, to *Union) error {
+	if err := g.visit(value); err != nil {
+		return err
+	}
+	return g.Source.AddPostings(name, value, to)
 }

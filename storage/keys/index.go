@@ -79,9 +79,9 @@ func AppendPostings[S ~string | ~[]byte](dst []byte, p Part, name S) []byte {
 	return append(dst, escape, escapeEnd)
 }
 
-// PostingsSpan returns the key range of the postings of a label name.
-func PostingsSpan(p Part, name string) (start, end []byte) {
-	start = AppendPostings(nil, p, name)
+// PostingsSpan returns the key range of the postings of a label name, for the values with a prefix.
+func PostingsSpan(p Part, name, prefix string) (start, end []byte) {
+	start = AppendPosting(nil, p, name, prefix)
 	return start, successor(start)
 }
 

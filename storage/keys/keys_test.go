@@ -131,7 +131,7 @@ func TestPostingOrder(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, want, pair{string(k.Name), string(k.Value)})
 		for _, name := range texts {
-			start, end := PostingsSpan(p, name)
+			start, end := PostingsSpan(p, name, "")
 			inside := bytes.Compare(start, key) <= 0 && bytes.Compare(key, end) < 0
 			require.Equal(t, name == want.name, inside)
 		}
