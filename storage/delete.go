@@ -58,7 +58,7 @@ func (s *tombstone) selects(one chunk.Series) bool {
 	return one.Labels.Matches(s.matchers)
 }
 
-// maxTombstones limits how many tombstones each select has to check; cleaning removes them.
+// maxTombstones limits the memory of tombstones, and the time to find those of a part; cleaning removes them.
 const maxTombstones = 10_000
 
 // tombstones has all existing tombstones. On disk each is a key of class 'm'.
@@ -205,47 +205,6 @@ func (ts *tombstones) remove(store *pebble.DB, stones []*tombstone) error {
 	}
 	ts.mu.stones = left
 	return nil
-}
-
-// hideDeleted removes deleted samples from the series of a part, and applies corrections in their order.
-func hideDeleted(run []chunk.Series, seq uint32, stones []*tombstone) ([]chunk.Series, error) {
-	if len(stones) == 0 {
-		return run, nil
-	}
-	kept := run[:0]
-	for _, s := range run {
-		var gone []chunk.Interval
-		var narrowed []*tombstone
-		for _, t := range stones {
-			switch {
-			case seq > t.MaxSeq:
-			case t.corrections != nil:
-				var err error
-				if s.Chunks, err = t.corrections.Apply(s); err != nil {
-					return nil, fmt.Errorf("correct samples of %s: %w: %w", s.Labels, errUnreadable, err)
-				}
-			case !s.Labels.Matches(t.matchers):
-			case t.Chunk != nil:
-				narrowed = append(narrowed, t)
-			default:
-				gone = append(gone, chunk.Interval{MinT: t.Mint, MaxT: t.Maxt})
-			}
-		}
-		if len(gone)+len(narrowed) > 0 {
-			chunks, err := chunk.Without(s.Chunks, gone)
-			for i := 0; i < len(narrowed) && err == nil; i++ {
-				chunks, err = narrowed[i].hideInChunk(chunks)
-			}
-			if err != nil {
-				return nil, fmt.Errorf("hide deleted samples of %s: %w: %w", s.Labels, errUnreadable, err)
-			}
-			s.Chunks = chunks
-		}
-		if len(s.Chunks) > 0 {
-			kept = append(kept, s)
-		}
-	}
-	return kept, nil
 }
 
 // Delete hides the samples in [mint, maxt] of matching series. It takes effect at once and is durable. The space is freed by

@@ -41,7 +41,7 @@ func (finish finisher) row(s chunk.Series) (partRow, error) {
 type merge struct {
 	db       *DB
 	inputs   []*part
-	stones   []*tombstone
+	deleted  []*deletions     // of each input
 	expired  []expiry.History // of each input
 	bandBits uint8
 	result   *mergeResult
@@ -54,12 +54,14 @@ type merge struct {
 
 // newMerge prepares the merge of a job. The caller holds the maintenance lock, which the merge itself does not need.
 func (db *DB) newMerge(job rewriteJob) *merge {
-	m := &merge{db: db, inputs: job.inputs, stones: db.deletes.all(), bandBits: db.mergeBandBits(job.inputs), finish: job.finish}
+	m := &merge{db: db, inputs: job.inputs, bandBits: db.mergeBandBits(job.inputs), finish: job.finish}
 	m.result = db.newMergeResult(job, m.bandBits)
 	if m.finish == nil {
 		m.finish = finisherOf(job.as.Tier)
 	}
+	stones := db.deletes.all()
 	for _, p := range job.inputs {
+		m.deleted = append(m.deleted, p.deletionsOf(stones))
 		m.expired = append(m.expired, db.policies.Load().hiding(p))
 
 		// The series of a single day mostly have to be joined with others, so it would not pay to read their labels twice.
@@ -77,6 +79,12 @@ func (m *merge) run(interrupted func() error) (builtParts, error) {
 	for i, p := range m.inputs {
 		scanned[i] = p.Part
 		maxSeries = max(maxSeries, int(p.Meta().Series))
+
+		resolved, err := m.db.resolveDeletions(p, m.deleted[i], int(p.Meta().Series), func(int64) error { return interrupted() })
+		if err != nil {
+			return builtParts{}, m.db.readError("merge", p, err)
+		}
+		m.deleted[i] = resolved
 	}
 	for _, p := range m.copyable {
 		scanned = append(scanned, p.days)
@@ -123,7 +131,7 @@ func (m *merge) unchanged(pieces []block.Piece) bool {
 	}
 
 	s, p := pieces[0].Series, m.inputs[pieces[0].Part]
-	deleted := slices.ContainsFunc(m.stones, func(t *tombstone) bool { return p.Meta().Part.Seq <= t.MaxSeq && t.selects(s) })
+	deleted := m.deleted[pieces[0].Part].selects(s)
 	expired := m.expired[pieces[0].Part].Cutoff(s.Labels) > p.Meta().MinT
 	return m.copyable[pieces[1].Part-n] == p && !deleted && !expired
 }
@@ -157,7 +165,7 @@ func (m *merge) appendVisible(dst []chunk.Chunk, pieces []block.Piece) ([]chunk.
 
 // visible returns the chunks of a series in an input, without deleted and expired samples.
 func (m *merge) visible(input int, s chunk.Series) (chunks []chunk.Chunk, err error) {
-	left, err := hideDeleted([]chunk.Series{s}, m.inputs[input].Meta().Part.Seq, m.stones)
+	left, err := m.deleted[input].hide([]chunk.Series{s})
 	if err == nil {
 		left, err = hideExpired(left, m.expired[input])
 	}
@@ -176,7 +184,7 @@ func (m *merge) visibleWithUnreadable(input int, s chunk.Series, cause error) ([
 		return nil, err
 	}
 
-	kept, stones := hideUnreadable(unreadable, reaching(m.stones, m.inputs[input].Meta()), m.expired[input].Cutoff(s.Labels))
+	kept, stones := hideUnreadable(unreadable, m.deleted[input].stones, m.expired[input].Cutoff(s.Labels))
 	m.keptStones = append(m.keptStones, stones...)
 	if len(kept) > 0 {
 		m.db.reportUnprocessed(chunk.Series{Labels: s.Labels, Chunks: kept}, cause)

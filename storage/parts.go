@@ -29,6 +29,10 @@ type part struct {
 	reclaimed bool
 	// swept is nil until the part has been inspected for expired samples.
 	swept atomic.Pointer[inspection]
+	// deletions are those of the latest read; nil before the first.
+	deletions atomic.Pointer[deletions]
+	// matchedSeries counts the matches of a series against an unresolved tombstone, since one was last resolved.
+	matchedSeries atomic.Int64
 	// id is its summaries.PartID.
 	id atomic.Uint32
 }

@@ -177,7 +177,7 @@ func (s *partSelection) selectPart(listed *part, sel series.Selector) (all []chu
 func (s *partSelection) selectLocked(p *part, sel series.Selector) ([]chunk.Series, error) {
 	db := s.db
 	m := p.Meta()
-	stones := reaching(s.stones, m)
+	deleted := p.deletionsOf(s.stones)
 	expired, span := s.policies.hiding(p), series.Span{Mint: m.MinT, Maxt: m.MaxT}
 	if sel.Days && p.hasDays() {
 		run, err := selectUnexpired(sel, expired, span, func(sel series.Selector) ([]chunk.Series, error) { return p.days.Select(db.store, sel) })
@@ -189,14 +189,23 @@ func (s *partSelection) selectLocked(p *part, sel series.Selector) ([]chunk.Seri
 			if errors.Is(err, block.ErrCorrupt) {
 				p.daysCorrupt.Store(true)
 			}
-		} else if daysSuffice(run, sel, stones) {
-			setWidths(run, m)
-			return run, nil
+		} else {
+			deleted, err = db.resolveDeletions(p, deleted, len(run), sel.Take)
+			if err != nil {
+				return nil, db.readError("select from", p, err)
+			}
+			if daysSuffice(run, sel, deleted) {
+				setWidths(run, m)
+				return run, nil
+			}
 		}
 	}
 	run, err := selectUnexpired(sel, expired, span, func(sel series.Selector) ([]chunk.Series, error) { return db.selectWindows(p.Part, sel) })
 	if err == nil {
-		run, err = hideDeleted(run, m.Part.Seq, stones)
+		deleted, err = db.resolveDeletions(p, deleted, len(run), sel.Take)
+	}
+	if err == nil {
+		run, err = deleted.hide(run)
 		setWidths(run, m)
 	}
 	if err != nil {

@@ -23,7 +23,7 @@ const maxSummaryAttempts = 3
 // wholePart is a part whose samples may be summarized.
 type wholePart struct {
 	index   int // in partSelection.parts
-	stones  []*tombstone
+	deleted *deletions
 	expired expiry.History
 	// series has all selected series, if this selection has summarized them. Their deleted and expired samples are not hidden yet.
 	series []chunk.Series
@@ -40,7 +40,7 @@ func (s *partSelection) wholeParts() ([]wholePart, *summaries.Selection) {
 	var ids []summaries.PartID
 	for i, p := range s.parts {
 		if m := p.Meta(); widths[m.Part.Tier] == 0 && within.Contains(p.span()) {
-			whole = append(whole, wholePart{index: i, stones: reaching(s.stones, m), expired: s.policies.hiding(p)})
+			whole = append(whole, wholePart{index: i, deleted: p.deletionsOf(s.stones), expired: s.policies.hiding(p)})
 			ids = append(ids, p.summaryID())
 		}
 	}
@@ -71,6 +71,9 @@ func (s *summarizedSelection) selectSummarized(ctx context.Context, head []chunk
 	}
 	joined, err := s.summaries.Join(joinRuns(runs), s.isAltered)
 	if err != nil {
+		return nil, err
+	}
+	if err := s.resolveDeletions(len(joined.Series)); err != nil {
 		return nil, err
 	}
 
@@ -128,15 +131,29 @@ func selectListed(db *DB, p *part, sel series.Selector) ([]chunk.Series, error) 
 	return all, nil
 }
 
+// resolveDeletions is DB.resolveDeletions for all whole parts that still exist.
+func (s *summarizedSelection) resolveDeletions(count int) error {
+	for number := range s.whole {
+		w := &s.whole[number]
+		listed := s.parts[w.index]
+		for p := range listed.current {
+			if p != listed {
+				break
+			}
+			resolved, err := s.db.resolveDeletions(p, w.deleted, count, s.sel.Take)
+			if err != nil {
+				return s.db.readError("select from", p, err)
+			}
+			w.deleted = resolved
+		}
+	}
+	return nil
+}
+
 // isAltered implements summaries.Altered.
 func (s *summarizedSelection) isAltered(number int, one *chunk.Series, mint int64) bool {
 	w := &s.whole[number]
-	for _, stone := range w.stones {
-		if stone.selects(*one) {
-			return true
-		}
-	}
-	return len(w.expired) > 0 && w.expired.Cutoff(one.Labels) > mint
+	return w.deleted.selects(*one) || len(w.expired) > 0 && w.expired.Cutoff(one.Labels) > mint
 }
 
 // readMissing returns the samples of the series that have no usable summary in a whole part.
@@ -162,7 +179,7 @@ func (s *summarizedSelection) readMissing(ctx context.Context, missing [][]chunk
 			return !isWanted
 		})
 		if run, err = hideExpired(run, w.expired); err == nil {
-			run, err = hideDeleted(run, p.Meta().Part.Seq, w.stones)
+			run, err = w.deleted.hide(run)
 		}
 		if err != nil {
 			return nil, s.db.readError("select from", p, err)

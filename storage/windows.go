@@ -65,14 +65,12 @@ func alone(parts []*part, i int, oldestInHead int64) bool {
 
 // daysSuffice reports whether selected windows of a day can stand in for the part's own. A tombstone would remove whole days of them,
 // and thinned histograms do not say how many there were, which a rate depends on.
-func daysSuffice(run []chunk.Series, sel series.Selector, stones []*tombstone) bool {
+func daysSuffice(run []chunk.Series, sel series.Selector, deleted *deletions) bool {
 	if slices.ContainsFunc(run, func(s chunk.Series) bool { return slices.ContainsFunc(s.Chunks, chunk.Chunk.Sampled) }) {
 		return false
 	}
-	for _, s := range stones {
-		if slices.ContainsFunc(run, s.selects) {
-			return false
-		}
+	if slices.ContainsFunc(run, deleted.selects) {
+		return false
 	}
 	return !sel.Counters || !lacksDrops(run)
 }
