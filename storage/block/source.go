@@ -24,7 +24,6 @@ type source struct {
 	only postingsFilter
 
 	lookup *pebble.Iterator // for Postings, opened at the first call
-	walk   *pebble.Iterator // for the innermost call of Values
 	key    []byte
 }
 
@@ -77,9 +76,18 @@ func (s *source) visible(b *roaring.Bitmap) *roaring.Bitmap {
 
 // Postings returns the postings of a label; nil if there are none, or all are hidden.
 func (s *source) Postings(name, value string) (*roaring.Bitmap, error) {
-	row, err := s.row(name, value)
-	if row == nil {
+	it, err := s.seek(name, value)
+	if it == nil {
 		return nil, err
+	}
+	return s.postingsAt(it, name)
+}
+
+// postingsAt is Postings for the row at an iterator.
+func (s *source) postingsAt(it *pebble.Iterator, name string) (*roaring.Bitmap, error) {
+	row, err := it.ValueAndErr()
+	if err != nil {
+		return nil, s.part.readError("postings of "+clip(name), err)
 	}
 	b, err := decodePostings(bytes.Clone(row), s.header.count())
 	if err != nil {
@@ -91,14 +99,34 @@ func (s *source) Postings(name, value string) (*roaring.Bitmap, error) {
 	return b, nil
 }
 
-// AddPostings adds the postings of a label to a union, without hidden series.
+// AddPostings implements index.Source.
 func (s *source) AddPostings(name, value string, to *index.Union) error {
-	row, err := s.row(name, value)
-	if row == nil {
+	it, err := s.seek(name, value)
+	if it == nil {
 		return err
 	}
+	return s.addRow(it, name, to)
+}
+
+// AddChosen implements index.Source.
+func (s *source) AddChosen(name, prefix string, choose index.Chooser, to *index.Union) error {
+	return s.walk(name, prefix, func(it *pebble.Iterator, value string) (bool, error) {
+		add, more := choose(value)
+		if !add {
+			return more, nil
+		}
+		return more, s.addRow(it, name, to)
+	})
+}
+
+// addRow adds the postings at an iterator to a union, without hidden series.
+func (s *source) addRow(it *pebble.Iterator, name string, to *index.Union) error {
+	row, err := it.ValueAndErr()
+	if err != nil {
+		return s.part.readError("postings of "+clip(name), err)
+	}
 	if !areShort(row) {
-		b, err := s.Postings(name, value)
+		b, err := s.postingsAt(it, name)
 		if b != nil {
 			to.AddBitmap(b)
 		}
@@ -111,28 +139,6 @@ func (s *source) AddPostings(name, value string, to *index.Union) error {
 	}
 	to.AddSeries(ordinals)
 	return nil
-}
-
-// row returns the encoded postings of a label, which are valid until the next call; nil if there are none.
-func (s *source) row(name, value string) ([]byte, error) {
-	s.key = keys.AppendPosting(s.key[:0], s.part.meta.Part, name, value)
-	it := s.walk
-	if it == nil || !bytes.Equal(it.Key(), s.key) {
-		var err error
-		it, err = s.seek()
-		if it == nil {
-			return nil, err
-		}
-	}
-
-	row, err := it.ValueAndErr()
-	if err == nil && len(row) == 0 {
-		err = decodeErrorf("the row is empty")
-	}
-	if err != nil {
-		return nil, s.part.readError("postings of "+clip(name), err)
-	}
-	return row, nil
 }
 
 // WithName returns the series that have a label name; nil if the part has no postings for it.
@@ -148,9 +154,10 @@ func (s *source) WithName(name string) (*roaring.Bitmap, error) {
 	return s.visible(ordinals), nil
 }
 
-// seek moves the lookup iterator to the row with the key; nil if there is none. Labels are mostly requested in order, which
+// seek moves the lookup iterator to the postings of a label; nil if there are none. Labels are mostly requested in order, which
 // makes seeks cheap.
-func (s *source) seek() (*pebble.Iterator, error) {
+func (s *source) seek(name, value string) (*pebble.Iterator, error) {
+	s.key = keys.AppendPosting(s.key[:0], s.part.meta.Part, name, value)
 	if s.lookup == nil {
 		start, end := keys.SectionSpan(s.part.meta.Part, keys.Postings)
 		it, err := s.part.scan(s.reader, start, end)
@@ -168,9 +175,14 @@ func (s *source) seek() (*pebble.Iterator, error) {
 	return nil, nil
 }
 
-// Values calls fn with the values of a label that have a prefix. It reads only keys, unless something is hidden. While fn runs,
-// the postings of its value need no lookup.
+// Values implements index.Source.
 func (s *source) Values(name, prefix string, fn func(value string) bool) error {
+	return s.walk(name, prefix, func(_ *pebble.Iterator, value string) (bool, error) { return fn(value), nil })
+}
+
+// walk calls visit for the values of a label that have a prefix, with an iterator at their postings. It reads only keys, unless
+// something is hidden.
+func (s *source) walk(name, prefix string, visit func(it *pebble.Iterator, value string) (more bool, err error)) error {
 	if s.isEmpty() {
 		return nil
 	}
@@ -181,12 +193,8 @@ func (s *source) Values(name, prefix string, fn func(value string) bool) error {
 	if err != nil {
 		return err
 	}
-	outer := s.walk
-	s.walk = it
-	defer func() {
-		s.walk = outer
-		_ = it.Close() // Its error is checked below.
-	}()
+	defer func() { _ = it.Close() }() // Its error is checked below.
+
 	for n, ok := 1, it.First(); ok; n, ok = n+1, it.Next() {
 		if n%checkEvery == 0 {
 			if err := s.check(); err != nil {
@@ -197,8 +205,11 @@ func (s *source) Values(name, prefix string, fn func(value string) bool) error {
 		if err != nil {
 			return s.part.readError("postings of "+clip(name), err)
 		}
-		if used && !fn(string(it.Key()[valueOffset:])) {
-			return nil
+		if !used {
+			continue
+		}
+		if more, err := visit(it, string(it.Key()[valueOffset:])); err != nil || !more {
+			return err
 		}
 	}
 	if err := it.Error(); err != nil {

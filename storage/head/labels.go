@@ -61,6 +61,7 @@ func (h *Head) present(sel series.Selector) (p index.Present, within *roaring.Bi
 		defer p.mu.Unlock()
 		return has(p, id%pageSeries)
 	}
+	p.Warm = h.warm
 	p.All = func() *roaring.Bitmap {
 		all := roaring.New()
 		var ids []uint32

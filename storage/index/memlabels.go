@@ -15,6 +15,8 @@ import (
 type Present struct {
 	// Has checks one series.
 	Has func(id uint32) bool
+	// Warm announces that some series will be checked. It may be nil.
+	Warm func(ids []uint32)
 	// All checks all series. It is cheaper once many checked series had no samples, as after a flush.
 	All func() *roaring.Bitmap
 }
@@ -67,9 +69,10 @@ type labelSearch struct {
 	LabelSearch
 	mem     *Mem
 	guard   *guarded
-	absent  int  // number of checked series without samples
-	settled bool // Every series in Within is present.
-	first   bool // One value suffices.
+	ahead   []uint32 // scratch space for Present.Warm
+	absent  int      // number of checked series without samples
+	settled bool     // Every series in Within is present.
+	first   bool     // One value suffices.
 }
 
 func (m *Mem) newLabelSearch(search LabelSearch) *labelSearch {
@@ -165,11 +168,20 @@ func (s *labelSearch) appendInUse(found []string, name string, values []labelVal
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	number := m.mu.numbers[name]
+
+	// The first series of a value mostly decides. These lie all over the memory, so the CPU had better fetch them together.
+	s.ahead = s.ahead[:0]
 	for _, value := range values {
-		// The value may have been removed since it was listed, and its number given to another label.
-		p := m.mu.pairs.at(value.pair)
-		isCurrent := p.len() > 0 && p.name == number && p.value() == value.text
-		if isCurrent && s.any(&p.postings) {
+		if few := m.mu.pairs.at(value.pair).few; len(few) > 0 {
+			s.ahead = append(s.ahead, few[0])
+		}
+	}
+	if s.Present.Warm != nil && !s.first {
+		s.Present.Warm(s.ahead)
+	}
+
+	for _, value := range values {
+		if p := m.currentLocked(number, value); p != nil && s.any(&p.postings) {
 			found = append(found, value.text)
 			if s.first {
 				break

@@ -21,44 +21,83 @@ func (m *Mem) All() *roaring.Bitmap {
 func (m *Mem) Postings(name, value string) (*roaring.Bitmap, error) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	p := m.findLocked(name, value)
-	if p == nil {
+	n, ok := m.findLocked(name, value)
+	if !ok {
 		return nil, nil
 	}
-	return p.read(), nil
+	return m.mu.pairs.at(n).read(), nil
 }
 
 // AddPostings implements Source.
 func (m *Mem) AddPostings(name, value string, to *Union) error {
-	var long *roaring.Bitmap
 	m.mu.RLock()
-	switch p := m.findLocked(name, value); {
-	case p == nil:
-	case p.many == nil:
-		to.AddSeries(p.few)
-	default:
-		long = p.read()
-	}
+	n, ok := m.findLocked(name, value)
 	m.mu.RUnlock()
-
-	if long != nil {
-		to.AddBitmap(long)
+	if ok {
+		m.addValues(name, []labelValue{{text: value, pair: n}}, to)
 	}
 	return nil
 }
 
-// findLocked returns a label, or nil if no series has it.
-func (m *Mem) findLocked(name, value string) *pair {
+// findLocked returns the number of a label, if any series has it.
+func (m *Mem) findLocked(name, value string) (n uint32, ok bool) {
 	number, ok := m.mu.numbers[name]
 	if !ok {
-		return nil
+		return 0, false
 	}
 	text := []byte(value)
-	n, ok := m.mu.pairs.find(number, text, hashPair(number, text))
-	if !ok {
+	return m.mu.pairs.find(number, text, hashPair(number, text))
+}
+
+// AddChosen implements Source. choose runs without the index's lock, on the values at the time of the call.
+func (m *Mem) AddChosen(name, prefix string, choose Chooser, to *Union) error {
+	chosen := make([]labelValue, 0, labelRun)
+	for _, value := range withPrefix(m.values(name), prefix) {
+		add, more := choose(value.text)
+		if add {
+			chosen = append(chosen, value)
+		}
+		if len(chosen) == labelRun {
+			m.addValues(name, chosen, to)
+			chosen = chosen[:0]
+		}
+		if !more {
+			break
+		}
+	}
+	m.addValues(name, chosen, to)
+	return nil
+}
+
+// addValues adds the postings of some values to a union. Long postings are joined without the lock.
+func (m *Mem) addValues(name string, values []labelValue, to *Union) {
+	var long []*roaring.Bitmap
+	m.mu.RLock()
+	number := m.mu.numbers[name]
+	for _, value := range values {
+		switch p := m.currentLocked(number, value); {
+		case p == nil:
+		case p.many == nil:
+			to.AddSeries(p.few)
+		default:
+			long = append(long, p.read())
+		}
+	}
+	m.mu.RUnlock()
+
+	for _, b := range long {
+		to.AddBitmap(b)
+	}
+}
+
+// currentLocked returns the pair of a listed value of the name with that number. It returns nil if the value has been removed
+// since, in which case another label may have its number.
+func (m *Mem) currentLocked(name uint32, value labelValue) *pair {
+	p := m.mu.pairs.at(value.pair)
+	if p.len() == 0 || p.name != name || p.value() != value.text {
 		return nil
 	}
-	return m.mu.pairs.at(n)
+	return p
 }
 
 // Values implements Source. fn runs without the index's lock, on the values at the time of the call.

@@ -2,7 +2,6 @@ package index
 
 import (
 	"cmp"
-	"errors"
 	"slices"
 
 	"github.com/RoaringBitmap/roaring/v2"
@@ -166,8 +165,7 @@ func (s *selection) join(m *labels.Matcher, matching bool) (*roaring.Bitmap, err
 	}
 
 	union := Union{within: s.left}
-	err := eachValue(s.src, m, matching, func(value string) error { return s.src.AddPostings(m.Name, value, &union) })
-	if err != nil {
+	if err := addValues(s.src, m, matching, &union); err != nil {
 		return nil, err
 	}
 	return union.bitmap(), nil
@@ -179,9 +177,9 @@ func treatsValuesAlike(m *labels.Matcher) bool {
 	return m.Value == "" || isRegexp && (m.Value == ".+" || m.Value == ".*")
 }
 
-// eachValue calls fn with each value that m matches or, if matching is false, does not match. If m lists its values, it does
+// addValues adds the postings of each value that m matches or, if matching is false, does not match. If m lists its values, it does
 // not go through all values of the label.
-func eachValue(src Source, m *labels.Matcher, matching bool, fn func(value string) error) error {
+func addValues(src Source, m *labels.Matcher, matching bool, to *Union) error {
 	listed := m.SetMatches()
 	if !matching && (m.Type == labels.MatchEqual || m.Type == labels.MatchRegexp) ||
 		matching && (m.Type == labels.MatchNotEqual || m.Type == labels.MatchNotRegexp) {
@@ -193,7 +191,7 @@ func eachValue(src Source, m *labels.Matcher, matching bool, fn func(value strin
 		if !slices.IsSorted(listed) {
 			slices.Sort(listed)
 		}
-		return eachListed(src, m.Name, slices.Compact(listed), fn)
+		return addListed(src, m.Name, slices.Compact(listed), to)
 	}
 
 	// The values that the regular expression itself matches have its prefix.
@@ -201,47 +199,35 @@ func eachValue(src Source, m *labels.Matcher, matching bool, fn func(value strin
 	if matching == (m.Type == labels.MatchRegexp) {
 		prefix = m.Prefix()
 	}
-	var failed error
-	err := src.Values(m.Name, prefix, func(value string) bool {
-		if m.Matches(value) == matching {
-			failed = fn(value)
-		}
-		return failed == nil
-	})
-	if failed != nil {
-		return failed
-	}
-	return err
+	return src.AddChosen(m.Name, prefix, func(value string) (add, more bool) { return m.Matches(value) == matching, true }, to)
 }
 
-// eachListed calls fn with the values of a sorted list that the label may have, in order. For a long list it goes through
-// the label's values, unless these turn out to be far more: then looking up each listed value is cheaper.
-func eachListed(src Source, name string, listed []string, fn func(value string) error) error {
+// addListed adds the postings of the values in a sorted list. For a long list it goes through the label's values, unless these turn
+// out to be far more: then looking up each listed value is cheaper.
+func addListed(src Source, name string, listed []string, to *Union) error {
 	const (
 		long      = 32
 		perLookup = 8 // number of values passed in the time of a lookup
 	)
 	if len(listed) >= long {
-		var failed error
-		ended, left := true, perLookup*len(listed)
-		err := src.Values(name, "", func(value string) bool {
-			for len(listed) > 0 && listed[0] < value {
-				listed = listed[1:]
-			}
-			if len(listed) > 0 && listed[0] == value {
-				failed = fn(value)
+		left := perLookup * len(listed)
+		err := src.AddChosen(name, "", func(value string) (add, more bool) {
+			for len(listed) > 0 && listed[0] <= value {
+				add = listed[0] == value
 				listed = listed[1:]
 			}
 			left--
-			ended = left > 0 && len(listed) > 0
-			return ended && failed == nil
-		})
-		if failed != nil || err != nil || ended || len(listed) == 0 {
-			return errors.Join(failed, err)
+			return add, left > 0 && len(listed) > 0
+		}, to)
+
+		sawAllValues := left > 0
+		if err != nil || sawAllValues {
+			return err
 		}
 	}
+
 	for _, value := range listed {
-		if err := fn(value); err != nil {
+		if err := src.AddPostings(name, value, to); err != nil {
 			return err
 		}
 	}

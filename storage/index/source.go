@@ -1,6 +1,10 @@
 package index
 
-import "github.com/RoaringBitmap/roaring/v2"
+import (
+	"cmp"
+
+	"github.com/RoaringBitmap/roaring/v2"
+)
 
 // Source is an index on which matchers are evaluated. Its bitmaps may be shared, and are read-only.
 type Source interface {
@@ -10,11 +14,16 @@ type Source interface {
 	Postings(name, value string) (*roaring.Bitmap, error)
 	// AddPostings adds the series with this label to a union.
 	AddPostings(name, value string, to *Union) error
+	// AddChosen offers the values of the label name that have the prefix in order, and adds the series of the chosen ones to a union.
+	AddChosen(name, prefix string, choose Chooser, to *Union) error
 	// Values calls fn in order for each value of the label name that has the prefix, until it returns false.
 	Values(name, prefix string, fn func(value string) bool) error
 	// Names calls fn for each label name in order until it returns false.
 	Names(fn func(name string) bool) error
 }
+
+// Chooser reports whether the series of a label value are wanted, and whether further values may be.
+type Chooser func(value string) (add, more bool)
 
 // nameSource is a Source that may know the series with a label name without going through its values.
 type nameSource interface {
@@ -75,4 +84,16 @@ func (g *guarded) AddPostings(name, value string, to *Union) error {
 		return err
 	}
 	return g.Source.AddPostings(name, value, to)
+}
+
+func (g *guarded) AddChosen(name, prefix string, choose Chooser, to *Union) error {
+	var failed error
+	err := g.Source.AddChosen(name, prefix, func(value string) (add, more bool) {
+		failed = g.visit(value)
+		if failed != nil {
+			return false, false
+		}
+		return choose(value)
+	}, to)
+	return cmp.Or(failed, err)
 }
