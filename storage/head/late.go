@@ -64,19 +64,21 @@ func (b *batch) late(p *page, j uint32, s series.Sample) frame.Reason {
 		b.chunks = b.builder.Close(b.chunks[:0])
 	}
 	p.mu.lately.set(j, true)
-	if p.lateChunk(j).takes(s) {
+	switch {
+	case p.lateChunk(j).takes(s):
 		b.addToChunk(p, j, s)
-	} else {
+	case len(p.lateList(j)) > 0 || !b.known(p, j, s):
 		b.addToList(p, j, s)
+	}
+
+	if n := len(p.lateList(j)); n >= maxLate || n >= tightLate && b.tight() {
+		b.closeList(p, j)
 	}
 	return 0
 }
 
 // addToList adds a late sample to the list of its series.
 func (b *batch) addToList(p *page, j uint32, s series.Sample) {
-	if len(p.lateList(j)) == 0 && b.known(p, j, s) {
-		return
-	}
 	sd := p.needSide(j)
 	at, found := slices.BinarySearchFunc(sd.late, s.T, func(x series.Sample, t int64) int { return cmp.Compare(x.T, t) })
 	if found {
@@ -89,9 +91,6 @@ func (b *batch) addToList(p *page, j uint32, s series.Sample) {
 	sd.late = slices.Insert(sd.late, at, owned(s))
 	b.tally.lateBytes += sizeOf(s)
 	b.added(s, sampleBytes)
-	if n := len(sd.late); n >= maxLate || n >= tightLate && b.tight() {
-		b.closeList(p, j)
-	}
 }
 
 // sizeOf returns about the memory of a sample in a list.
@@ -195,22 +194,27 @@ func (b *batch) searchChunk(c chunk.Chunk, late []series.Sample) {
 
 // closeLate turns both buffers of a series into closed chunks.
 func (b *batch) closeLate(p *page, j uint32) {
+	b.mergeList(p, j)
 	b.closeChunk(p, j)
 	b.closeList(p, j)
 }
 
 // closeList turns the list of late samples of a series into closed chunks, and frees it.
 func (b *batch) closeList(p *page, j uint32) {
-	late := p.lateList(j)
-	if len(late) == 0 {
-		return
+	if len(p.lateList(j)) > 0 {
+		b.encodeLate(p, j, b.takeList(p, j), sampleBytes)
 	}
+}
+
+// takeList removes and returns the list of late samples of a series, which must have one.
+func (b *batch) takeList(p *page, j uint32) []series.Sample {
+	late := p.lateList(j)
 	p.side(j).late = nil
 	b.dropIdleSide(p, j)
 	for _, s := range late {
 		b.tally.lateBytes -= sizeOf(s)
 	}
-	b.encodeLate(p, j, late, sampleBytes)
+	return late
 }
 
 // encodeLate encodes the samples of a buffer as closed chunks, without duplicates. Each was counted with that many bytes. It

@@ -110,37 +110,60 @@ func (b *batch) addToChunk(p *page, j uint32, s series.Sample) {
 		p.addLateChunk(j, c)
 		b.tally.lateBytes += lateChunkBytes
 	}
+
 	o := c.open
-	n, had := o.Len(), o.Allocated()
-	if n == 0 || s.T > o.LastT() {
+	if o.Len() == 0 || s.T > o.LastT() {
+		had := o.Allocated()
 		o.AppendShort(s.T, s.V)
-	} else {
-		b.insert(o, s)
-	}
-	b.tally.lateBytes += int64(o.Allocated() - had)
-	if o.Len() > n {
+		b.tally.lateBytes += int64(o.Allocated() - had)
 		b.added(s, lateFloatBytes)
+	} else {
+		// An earlier sample requires writing the chunk anew, so a few of them wait for that together.
+		b.addToList(p, j, s)
+		if len(p.lateList(j)) >= tightLate {
+			b.mergeList(p, j)
+		}
 	}
+
 	if o.Len() >= chunk.MaxSamples || o.Len() >= tightSamples && o.Allocated() > tightBytes && b.tight() {
 		b.closeChunk(p, j)
 	}
 }
 
-// insert writes a late chunk anew with a sample that is not its newest, unless it has that sample or one that wins over it.
-func (b *batch) insert(o *chunk.Open, s series.Sample) {
-	b.times, b.values = o.Samples(b.times[:0], b.values[:0])
-	switch at, found := slices.BinarySearch(b.times, s.T); {
-	case !found:
-		b.times, b.values = slices.Insert(b.times, at, s.T), slices.Insert(b.values, at, s.V)
-	case b.replaces(s, series.Sample{T: s.T, ST: s.ST, V: b.values[at]}):
-		b.values[at] = s.V
-	default:
+// mergeList moves the list of late samples of a series into its late chunk, if that takes all of them.
+func (b *batch) mergeList(p *page, j uint32) {
+	c, list := p.lateChunk(j), p.lateList(j)
+	if c.open == nil || len(list) == 0 || c.open.Len()+len(list) > chunk.MaxSamples {
 		return
 	}
-	o.Reset()
-	for i, t := range b.times {
-		o.AppendShort(t, b.values[i])
+	span := uint64(max(c.open.LastT(), list[len(list)-1].T) - min(c.open.MinT(), list[0].T))
+	if span > math.MaxUint32 || slices.ContainsFunc(list, func(s series.Sample) bool { return !c.takes(s) }) {
+		return
 	}
+
+	b.times, b.values = c.open.Samples(b.times[:0], b.values[:0])
+	for _, s := range b.takeList(p, j) {
+		stats := b.slotStats(floorSlot(s.T, b.head.opts.SlotMillis))
+		stats.bytes -= sampleBytes
+
+		at, found := slices.BinarySearch(b.times, s.T)
+		if !found {
+			b.times, b.values = slices.Insert(b.times, at, s.T), slices.Insert(b.values, at, s.V)
+			stats.bytes += lateFloatBytes
+			continue
+		}
+		stats.samples--
+		if b.replaces(s, series.Sample{T: s.T, ST: s.ST, V: b.values[at]}) {
+			b.values[at] = s.V
+		}
+	}
+
+	had := c.open.Allocated()
+	c.open.Reset()
+	for i, t := range b.times {
+		c.open.AppendUpTo(t, b.values[i], len(b.times))
+	}
+	b.tally.lateBytes += int64(c.open.Allocated() - had)
 }
 
 // closeChunk turns the late chunk of a series into closed chunks, and frees it.

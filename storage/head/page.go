@@ -91,7 +91,7 @@ func (m *members) set(j uint32, in bool) {
 // side has what only some series need. At most one of builder and the page's open chunk has samples.
 type side struct {
 	builder *chunk.Builder  // open chunk of anything except plain floats
-	late    []series.Sample // those that its late chunk does not take: by time, one for each timestamp
+	late    []series.Sample // those that are not in its late chunk: by time, one for each timestamp
 }
 
 // sides has those of a page.
