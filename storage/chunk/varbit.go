@@ -34,15 +34,23 @@ var varbitWidths = [9]uint8{0, 3, 6, 9, 12, 18, 25, 56, 64}
 
 // varbit reads the library's variable-width number: a run of ones that selects the width, then the number.
 func (r *bitReader) varbit(signed bool) uint64 {
-	const maxOnes = 8
-	if r.n < maxOnes {
+	const maxOnes, usualBits = 8, 32
+	if r.n < usualBits {
 		r.pos, r.acc, r.n = load(r.b, r.pos, r.acc, r.n)
 	}
 	ones := min(bits.LeadingZeros64(^r.acc), maxOnes)
-	r.read(uint8(min(ones+1, maxOnes)))
+	prefix, width := uint8(min(ones+1, maxOnes)), varbitWidths[ones]
 
-	width := varbitWidths[ones]
-	x := r.read(width)
+	// All but the largest numbers are loaded already.
+	var x uint64
+	if length := prefix + width; length <= r.n && !r.failed {
+		x = r.acc << prefix >> (64 - width)
+		r.acc <<= length
+		r.n -= length
+	} else {
+		r.read(prefix)
+		x = r.read(width)
+	}
 	if signed && 0 < width && width < 64 && x > 1<<(width-1) {
 		x -= 1 << width
 	}
