@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,6 +16,7 @@ import (
 	"github.com/barograph-db/barograph/querier/eval"
 	"github.com/barograph-db/barograph/querier/merge"
 	"github.com/barograph-db/barograph/storage/scope"
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 // vectorizer evaluates parts of a query over columns, and promql evaluates the rest. It replaces such a part by a
@@ -29,6 +29,8 @@ type vectorizer struct {
 	root   parser.Expr  // the expression of the query
 	grid   eval.Grid    // its steps
 	answer *eval.Result // result of the whole query, if all of it was evaluated
+	// asTable says that the result of an instant query may be a Table.
+	asTable bool
 	// Corrections of promql's statistics, which count the replacement series.
 	samples, newSamples, series int64
 
@@ -221,10 +223,13 @@ func (v *vectorizer) result() *promql.Result {
 	}
 	stmt := v.query.Statement().(*parser.EvalStmt)
 	res := &promql.Result{Warnings: v.answer.Annotations}
-	if stmt.Interval == 0 {
-		res.Value = answerVector(v.answer)
-	} else {
+	switch {
+	case stmt.Interval != 0:
 		res.Value = answerMatrix(v.answer)
+	case v.asTable:
+		res.Value = Table{v.answer}
+	default:
+		res.Value = Table{v.answer}.vector()
 	}
 	if s := v.query.Stats(); s != nil && s.Samples != nil {
 		s.Samples.UpdatePeak(int(v.answer.Count()))
@@ -232,27 +237,18 @@ func (v *vectorizer) result() *promql.Result {
 	return res
 }
 
-func answerVector(r *eval.Result) promql.Vector {
-	out := make(promql.Vector, len(r.Series))
-	builder := labels.NewScratchBuilder(8)
-	for i, s := range r.Series {
-		out[i] = promql.Sample{Metric: merge.Labels(&builder, s.Labels), T: r.Grid.Start}
-		if len(s.HPoints) > 0 {
-			out[i].H = s.HPoints[0].H
-		} else {
-			out[i].F = s.Points[0].F
-		}
-	}
-	return out
-}
-
 func answerMatrix(r *eval.Result) promql.Matrix {
-	out := make(promql.Matrix, len(r.Series))
+	sorted := make([]*eval.Series, len(r.Series))
+	for i := range sorted {
+		sorted[i] = &r.Series[i]
+	}
+	series.SortByLabels(sorted, func(s *eval.Series) series.Labels { return s.Labels })
+
+	out := make(promql.Matrix, len(sorted))
 	builder := labels.NewScratchBuilder(8)
-	for i, s := range r.Series {
+	for i, s := range sorted {
 		out[i] = promql.Series{Metric: merge.Labels(&builder, s.Labels), Floats: s.Points, Histograms: s.HPoints}
 	}
-	slices.SortFunc(out, func(a, b promql.Series) int { return labels.Compare(a.Metric, b.Metric) })
 	return out
 }
 

@@ -252,7 +252,7 @@ func (v *vectorizer) read(ctx context.Context, x *eval.Expr, p eval.Params, read
 	wanted := x.Selections(p)[0]
 
 	// Of equal chunks of several nodes one is dropped, but not if one is raw, or has the windows of days that only this node returns.
-	isMerged := slices.ContainsFunc(readers.Parts, func(p plan.Part) bool { return p.Merged })
+	isMerged := mergesReplicas(readers)
 	sel := series.Selector{
 		Matchers: ms, Mint: readers.Mint, Maxt: readers.Maxt, Take: read.take, Workers: p.Pool(ctx),
 		Days: wanted.Days && !isMerged, Counters: wanted.Counters && !isMerged, Latest: wanted.Latest, Raw: !isMerged,

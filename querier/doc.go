@@ -17,7 +17,9 @@
 //	plan ─► fanout ─► leaf           choose a node for each shard; ask the nodes; read this node's part
 //	            │  └─► wire ─► leaf  read another node's part
 //	            ▼
-//	          merge                  one set of series for promql (or of chunks, for remote read)
+//	          merge                  one set of series for promql, or for Engine.Select
+//
+// A query that is only a range selector needs neither engine (raw_range.go).
 //
 // If possible, other nodes aggregate their own series: the request also goes through plan, fanout and leaf, and eval on
 // the other node computes its part. Engine.decide chooses which nodes evaluate an expression, both for running queries and

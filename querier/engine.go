@@ -181,6 +181,8 @@ type QueryOptions struct {
 	NoPushDown bool
 	// Limit is how many series the result may have; 0 means no limit. Result.Total has the number without the limit.
 	Limit int
+	// Table allows a Table in place of a promql.Vector.
+	Table bool
 }
 
 // Window has the times of a range query.
@@ -277,6 +279,9 @@ func (e *Engine) begin(ctx context.Context, opts QueryOptions, build builder) (*
 		return nil, err
 	}
 	q := built.(*query)
+	if q.columns != nil {
+		q.columns.asTable = opts.Table && opts.Limit == 0
+	}
 	if err := own.account.Take(q.steps*stepBytes, "the steps of its subqueries"); err != nil {
 		q.Close()
 		return nil, err

@@ -279,14 +279,13 @@ func TestQueryable(t *testing.T) {
 	require.NoError(t, q.Close())
 	require.Zero(t, e.memory.Used())
 
-	cq, err := e.Queryable().ChunkQuerier(0, 1_000_000)
+	request := SelectRequest{Maxt: 1_000_000, Selectors: [][]*labels.Matcher{{m}}}
+	selection, err := e.Select(ctx, request)
 	require.NoError(t, err)
-	chunks := cq.Select(ctx, false, nil, m)
-	require.True(t, chunks.Next())
-	it := chunks.At().Iterator(nil)
-	require.True(t, it.Next())
-	require.Equal(t, 10, it.At().Chunk.NumSamples())
-	require.NoError(t, cq.Close())
+	require.Equal(t, 10, selection.Series[0].Chunks[0].Samples)
+	require.Positive(t, e.memory.Used())
+	selection.Close()
+	require.Zero(t, e.memory.Used())
 
 	small := newTestEngine(t, &fakeStore{series: 5, samples: 10}, Options{MaxSeries: 1})
 	q, err = small.Queryable().Querier(0, 1_000_000)
@@ -296,6 +295,9 @@ func TestQueryable(t *testing.T) {
 	require.False(t, set.Next())
 	requireLimit(t, set.Err(), Execution, limitSeries)
 	require.NoError(t, q.Close())
+	_, err = small.Select(ctx, request)
+	requireLimit(t, err, Execution, limitSeries)
+	require.Zero(t, small.memory.Used())
 }
 
 // TestExplainTimes checks the reported time that a query waited for its turn, and where it spent the rest.

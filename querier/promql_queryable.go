@@ -41,7 +41,7 @@ type queryable struct {
 
 // Queryable returns an interface to the series of all nodes for Prometheus' libraries. Until a querier is closed, what
 // it has read counts towards the limits. KindOf returns the kind of its errors.
-func (e *Engine) Queryable() promstorage.SampleAndChunkQueryable { return &queryable{engine: e} }
+func (e *Engine) Queryable() promstorage.Queryable { return &queryable{engine: e} }
 
 // AllReplicas is like Queryable, but merges all reachable replicas, so it also finds samples of writes that have failed.
 func (e *Engine) AllReplicas() promstorage.Queryable { return &queryable{engine: e, allReplicas: true} }
@@ -49,11 +49,6 @@ func (e *Engine) AllReplicas() promstorage.Queryable { return &queryable{engine:
 // Querier returns a querier for samples.
 func (q *queryable) Querier(mint, maxt int64) (promstorage.Querier, error) {
 	return &querier{q.labelQuerier(mint, maxt)}, nil
-}
-
-// ChunkQuerier returns a querier for chunks.
-func (q *queryable) ChunkQuerier(mint, maxt int64) (promstorage.ChunkQuerier, error) {
-	return &chunkQuerier{q.labelQuerier(mint, maxt)}, nil
 }
 
 func (q *queryable) labelQuerier(mint, maxt int64) *labelQuerier {
@@ -64,11 +59,12 @@ func (q *queryable) labelQuerier(mint, maxt int64) *labelQuerier {
 	return l
 }
 
-// labelQuerier is the common part of both queriers. Like Prometheus' queriers, it must not be used concurrently.
+// labelQuerier is the part of a querier that does not depend on Prometheus' form of series. Like Prometheus' queriers, it must not be used concurrently.
 type labelQuerier struct {
 	queryable
 	owner      bool // must close the account
 	used       bool // It has been called with a context.
+	latest     bool // Only the last sample of each series is needed.
 	mint, maxt int64
 	sets       []chunk.SeriesSet // closed by Close
 }
@@ -83,8 +79,6 @@ func (q *labelQuerier) restrict(ctx context.Context, ms []*labels.Matcher) []*la
 }
 
 type querier struct{ *labelQuerier }
-
-type chunkQuerier struct{ *labelQuerier }
 
 // Select returns the matching series. They are only read when the first one is needed.
 func (q *querier) Select(ctx context.Context, sorted bool, hints *promstorage.SelectHints, ms ...*labels.Matcher) promstorage.SeriesSet {
@@ -109,38 +103,32 @@ func (q *querier) Select(ctx context.Context, sorted bool, hints *promstorage.Se
 	return lazy
 }
 
-// Select is querier.Select for chunks.
-func (q *chunkQuerier) Select(ctx context.Context, sorted bool, hints *promstorage.SelectHints, ms ...*labels.Matcher) promstorage.ChunkSeriesSet {
-	set, opts, err := q.read(ctx, sorted, hints, ms)
-	if err != nil {
-		return promstorage.ErrChunkSeriesSet(err)
-	}
-	return merge.NewChunkSeriesSet(q.estimated(ctx, set, hints, ms, nil), opts)
-}
-
 // read plans and performs a selection.
 func (q *labelQuerier) read(ctx context.Context, sorted bool, hints *promstorage.SelectHints, ms []*labels.Matcher) (chunk.SeriesSet, merge.Options, error) {
 	if hints == nil {
 		hints = &promstorage.SelectHints{Start: q.mint, End: q.maxt}
 	}
-	opts := merge.Options{Mint: hints.Start, Maxt: hints.End, WholeChunks: hints.DisableTrimming, Sorted: sorted}
+	opts := merge.Options{Mint: hints.Start, Maxt: hints.End, Sorted: sorted}
 	name := selectorText(ms)
 	sel := series.Selector{
 		Mint: hints.Start, Maxt: hints.End, Matchers: q.restrict(ctx, ms),
 		SkipChunks: hints.Func == "series",
 		Limit:      hints.Limit,
+		Latest:     q.latest,
 		Take:       func(n int64) error { return q.account.Take(n, name) },
 	}
+	w := q.weight(ms)
+	opts.Hold = func(s chunk.Series) error { return q.hold(s, hints, w, name) }
 	if q.selectors.get(ms).selected.covers(hints) {
 		set := q.selectors.take(ms).set
 		q.sets = append(q.sets, set)
-		opts.Hold = func(s chunk.Series) error { return q.hold(s, hints, ms, name) }
 		return set, opts, nil
 	}
 	p := plan.Make(plan.Query{Matchers: sel.Matchers, Mint: sel.Mint, Maxt: sel.Maxt}, q.engine.view())
 	if q.allReplicas {
 		p = p.Everywhere()
 	}
+	sel.Raw = !q.allReplicas && !mergesReplicas(p)
 	ctx, read := q.trace.Read(ctx, p, explain.Series)
 	sets, err := q.engine.fanout.Select(ctx, p, sel)
 	read.Settle(false, err)
@@ -149,12 +137,16 @@ func (q *labelQuerier) read(ctx context.Context, sorted bool, hints *promstorage
 	}
 	set := merge.Sets(sets)
 	q.sets = append(q.sets, set)
-	opts.Hold = func(s chunk.Series) error { return q.hold(s, hints, ms, name) }
 	return set, opts, nil
 }
 
+// mergesReplicas reports whether a plan reads some series from several nodes.
+func mergesReplicas(p plan.Plan) bool {
+	return slices.ContainsFunc(p.Parts, func(p plan.Part) bool { return p.Merged })
+}
+
 // hold takes the memory of a series before it is passed on, and of everything that will be computed from it.
-func (q *labelQuerier) hold(s chunk.Series, hints *promstorage.SelectHints, ms []*labels.Matcher, selector string) error {
+func (q *labelQuerier) hold(s chunk.Series, hints *promstorage.SelectHints, w *weight, selector string) error {
 	if err := q.account.count(1, q.engine.opts.MaxSeries, selector); err != nil {
 		return err
 	}
@@ -169,7 +161,6 @@ func (q *labelQuerier) hold(s chunk.Series, hints *promstorage.SelectHints, ms [
 	q.account.addSamples(int64(samples))
 	q.engine.metrics.series.Inc()
 	q.engine.metrics.bytes.Add(float64(bytes))
-	w := q.weight(ms)
 	steps := stepsOf(hints, q.lookback.Milliseconds())
 	n := min(points(s.Chunks, hints, q.lookback.Milliseconds()), steps)
 	if w.raw {

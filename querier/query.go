@@ -151,7 +151,14 @@ func (q *query) evaluate(ctx context.Context) *promql.Result {
 	noteReadings(s, q.engine.subqueryStep(), q.source.selectors)
 
 	hides := deltas.Follow(s.Expr, q.engine.opts.has(featureDelayedNames))
-	res := q.execPromQL(ctx)
+	var res *promql.Result
+	if ms := q.columns.rawSelector(); ms != nil {
+		stop := q.startTimers()
+		res = q.columns.readRaw(ctx, ms)
+		stop()
+	} else {
+		res = q.execPromQL(ctx)
+	}
 	if hides || q.source.selectors.readDeltas() {
 		deltas.Reveal(res)
 	}
@@ -171,16 +178,26 @@ func (q *query) execPromQL(ctx context.Context) *promql.Result {
 	return res
 }
 
-// compute evaluates parts over columns. Its time counts like promql's own.
+// compute evaluates parts over columns.
 func (q *query) compute(ctx context.Context) error {
 	if q.columns == nil {
 		return nil
 	}
-	for _, timing := range []stats.QueryTiming{stats.ExecTotalTime, stats.EvalTotalTime, stats.InnerEvalTime} {
-		timer := q.Stats().Timers.GetTimer(timing).Start()
-		defer timer.Stop()
-	}
+	defer q.startTimers()()
 	return q.columns.rewrite(ctx)
+}
+
+// startTimers counts the time until stop is called like that of promql's own evaluation.
+func (q *query) startTimers() (stop func()) {
+	var timers []*stats.Timer
+	for _, timing := range []stats.QueryTiming{stats.ExecTotalTime, stats.EvalTotalTime, stats.InnerEvalTime} {
+		timers = append(timers, q.Stats().Timers.GetTimer(timing).Start())
+	}
+	return func() {
+		for _, timer := range timers {
+			timer.Stop()
+		}
+	}
 }
 
 // Close releases the memory of the query.
@@ -241,8 +258,8 @@ func resultBytes(v parser.Value) int64 {
 			}
 		}
 		return n
-	case promql.Vector:
-		return int64(len(v)) * (seriesBytes + pointBytes)
+	case promql.Vector, Table:
+		return int64(seriesOf(v)) * (seriesBytes + pointBytes)
 	}
 	return 0
 }

@@ -17,6 +17,8 @@ func seriesOf(v parser.Value) int {
 		return len(v)
 	case promql.Vector:
 		return len(v)
+	case Table:
+		return v.Len()
 	}
 	return 0
 }

@@ -160,15 +160,16 @@ func TestScopedEntryPoints(t *testing.T) {
 			return values, err
 		},
 		"chunks": func(ctx context.Context, e *querier.Engine) (any, error) {
-			q, err := e.Queryable().ChunkQuerier(0, 10_000)
-			require.NoError(t, err)
-			defer func() { require.NoError(t, q.Close()) }()
-			var found []string
-			set := q.Select(ctx, true, nil)
-			for set.Next() {
-				found = append(found, set.At().Labels().String())
+			selection, err := e.Select(ctx, querier.SelectRequest{Maxt: 10_000, Selectors: [][]*labels.Matcher{nil}, Sorted: true})
+			if err != nil {
+				return nil, err
 			}
-			return found, set.Err()
+			defer selection.Close()
+			var found []string
+			for _, s := range selection.Series {
+				found = append(found, s.Labels.String())
+			}
+			return found, nil
 		},
 		"newest": func(ctx context.Context, e *querier.Engine) (any, error) {
 			newest, _, err := e.Newest(ctx, 0, 10_000, up)

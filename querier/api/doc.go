@@ -7,7 +7,8 @@
 //	    → a handler: query.go, labels.go, status.go, ... returns a response or an error
 //	  → envelope (response.go) → bytes (json.go) → gzip, socket (body.go)
 //
-// Remote read (read.go) and federation (federate.go) have other formats than JSON, and write their own responses.
+// Remote read (read.go) and federation (federate.go) have other formats than JSON, and write their own responses. Like
+// those of /series and of instant queries, they are encoded from the storage's own labels (querier.Selection, querier.Table).
 //
 // Handlers reach the rest of the system through Options: the Engine, statistics of the storage, and functions that
 // describe the node. If a node lacks such a function, its URL returns an empty result or 404.

@@ -10,17 +10,33 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// plain marks the bytes that need no escape in a JSON string. HTML's special characters are escaped, as by
+// plain is 1 for the bytes that need no escape in a JSON string. HTML's special characters are escaped, as by
 // encoding/json, in case a page inserts a response as HTML.
-var plain = func() (t [256]bool) {
+var plain = func() (t [256]uint8) {
 	for c := 0x20; c < utf8.RuneSelf; c++ {
-		t[c] = true
+		t[c] = 1
 	}
 	for _, c := range `"\<>&` {
-		t[c] = false
+		t[c] = 0
 	}
 	return t
 }()
+
+// plainPrefixLen returns the number of plain bytes that s begins with. They need no escape in the text format either.
+func plainPrefixLen[S ~string | ~[]byte](s S) int {
+	n := 0
+	for ; n+8 <= len(s); n += 8 {
+		// Labels are most of a response, and nearly all plain. One branch for eight bytes is several times as fast as one for each.
+		w := s[n : n+8]
+		if plain[w[0]]&plain[w[1]]&plain[w[2]]&plain[w[3]]&plain[w[4]]&plain[w[5]]&plain[w[6]]&plain[w[7]] == 0 {
+			break
+		}
+	}
+	for n < len(s) && plain[s[n]] != 0 {
+		n++
+	}
+	return n
+}
 
 const hexDigits = "0123456789abcdef"
 
@@ -28,12 +44,8 @@ const hexDigits = "0123456789abcdef"
 func appendString[S ~string | ~[]byte](dst []byte, s S) []byte {
 	dst = append(dst, '"')
 	from := 0
-	for i := 0; i < len(s); {
+	for i := plainPrefixLen(s); i < len(s); i += plainPrefixLen(s[i:]) {
 		c := s[i]
-		if plain[c] {
-			i++
-			continue
-		}
 		if c >= utf8.RuneSelf {
 			r, n := utf8.DecodeRuneInString(string(s[i:min(i+utf8.UTFMax, len(s))]))
 			if r == utf8.RuneError && n == 1 {
@@ -135,8 +147,8 @@ func boundaries(lower, upper bool) byte {
 	return 2
 }
 
-func appendSample(dst []byte, s *promql.Sample) []byte {
-	dst = appendLabels(append(dst, `{"metric":`...), s.Metric)
+// appendSampleValue appends what follows the labels of an element of a vector.
+func appendSampleValue(dst []byte, s promql.Sample) []byte {
 	if s.H != nil {
 		return append(appendHistogramPoint(append(dst, `,"histogram":`...), s.T, s.H), '}')
 	}

@@ -11,13 +11,10 @@ import (
 	promstorage "github.com/prometheus/prometheus/storage"
 	"github.com/prometheus/prometheus/util/annotations"
 
-	"github.com/barograph-db/barograph/storage/base/panics"
+	"github.com/barograph-db/barograph/querier"
 )
 
-// checkEvery is after how many series the context is checked.
-const checkEvery = 128
-
-func (a *API) series(r request) (ans response, err error) {
+func (a *API) series(r request) (response, error) {
 	if len(r.form["match[]"]) == 0 {
 		return response{}, fail(badData, errors.New("no match[] parameter provided"))
 	}
@@ -34,55 +31,19 @@ func (a *API) series(r request) (ans response, err error) {
 		return response{}, badParam("match[]", err)
 	}
 	a.countLookups(r.Context(), sets)
-	q, err := a.opts.Engine.Queryable().Querier(mint, maxt)
+
+	found, err := a.opts.Engine.Select(r.Context(), querier.SelectRequest{
+		Mint: mint, Maxt: maxt, Selectors: sets, LabelsOnly: true, Limit: oneMore(limit),
+	})
 	if err != nil {
 		return response{}, err
 	}
-	ans.done = func() { _ = q.Close() }
-	defer panics.Recover(r.Context(), &err) // The caller must still close the querier.
-
-	// "series" is not a function: it asks for labels without samples.
-	hints := &promstorage.SelectHints{Start: mint, End: maxt, Func: "series", Limit: oneMore(limit)}
-	set := selectUnion(r.Context(), q, hints, sets)
-	found, cut, err := collectSeries(r.Context(), set, limit)
-	if err != nil {
-		return ans, err
-	}
-	ans.data, ans.warnings = found, set.Warnings()
-	if cut {
+	ans := response{data: labelSets(found.Series), done: found.Close}
+	if limit > 0 && len(found.Series) > limit {
+		ans.data = labelSets(found.Series[:limit])
 		ans.warnings.Add(errTruncated)
 	}
 	return ans, nil
-}
-
-// selectUnion selects the series that match any of the sets, each once.
-func selectUnion(ctx context.Context, q promstorage.Querier, hints *promstorage.SelectHints, sets [][]*labels.Matcher) promstorage.SeriesSet {
-	switch len(sets) {
-	case 0:
-		return promstorage.EmptySeriesSet()
-	case 1:
-		return q.Select(ctx, false, hints, sets[0]...)
-	}
-	all := make([]promstorage.SeriesSet, len(sets))
-	for i, ms := range sets {
-		all[i] = q.Select(ctx, true, hints, ms...)
-	}
-	return promstorage.NewMergeSeriesSet(all, 0, promstorage.ChainedSeriesMerge)
-}
-
-// collectSeries returns the labels of at most limit series (0: of all), and whether there are more.
-func collectSeries(ctx context.Context, set promstorage.SeriesSet, limit int) (labelSets, bool, error) {
-	found := labelSets{}
-	for set.Next() {
-		if limit > 0 && len(found) == limit {
-			return found, true, nil
-		}
-		if len(found)%checkEvery == checkEvery-1 && ctx.Err() != nil {
-			return nil, false, ctx.Err()
-		}
-		found = append(found, set.At().Labels())
-	}
-	return found, false, set.Err()
 }
 
 func (a *API) labelNames(r request) (response, error) {

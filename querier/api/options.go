@@ -36,7 +36,8 @@ type Engine interface {
 	Turn(ctx context.Context) (_ context.Context, done func(), err error)
 	NewQueue(slots int) querier.Queue
 
-	Queryable() promstorage.SampleAndChunkQueryable
+	Queryable() promstorage.Queryable
+	Select(ctx context.Context, req querier.SelectRequest) (*querier.Selection, error)
 	Export(ctx context.Context, req querier.ExportRequest) ([]byte, error)
 	Newest(ctx context.Context, mint, maxt int64, ms []*labels.Matcher) (int64, bool, error)
 	Exemplars(ctx context.Context, mint, maxt int64, ms ...[]*labels.Matcher) ([]frame.ExemplarSeries, error)

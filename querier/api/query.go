@@ -22,6 +22,7 @@ func (a *API) query(r request) (response, error) {
 		return response{}, err
 	}
 	return run(r, limit, func(text string, opts querier.QueryOptions) (*querier.Result, error) {
+		opts.Table = true
 		return a.opts.Engine.Instant(r.Context(), text, t, opts)
 	})
 }

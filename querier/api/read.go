@@ -10,8 +10,10 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/prompb"
 	"github.com/prometheus/prometheus/tsdb/chunkenc"
+	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/barograph-db/barograph/querier"
+	"github.com/barograph-db/barograph/querier/merge"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -60,18 +62,16 @@ func (a *API) read(w http.ResponseWriter, r *http.Request) error {
 // readSamples responds with one message that has all samples.
 func (a *API) readSamples(ctx context.Context, w http.ResponseWriter, queries []*prompb.Query, external labels.Labels) error {
 	c := sampleCount{account: querier.AccountOf(ctx), left: a.opts.MaxReadSamples, limit: a.opts.MaxReadSamples}
-	resp := prompb.ReadResponse{Results: make([]*prompb.QueryResult, len(queries))}
-	for i, q := range queries {
-		result, err := a.querySamples(ctx, q, external, &c)
+	var plain []byte
+	for _, q := range queries {
+		start := len(plain)
+		withResult, err := a.appendResult(ctx, plain, q, external, &c)
 		if err != nil {
 			return err
 		}
-		resp.Results[i] = result
+		plain = enclose(withResult, start, responseResults)
 	}
-	plain, err := resp.Marshal()
-	if err != nil {
-		return err
-	}
+
 	if s2.MaxEncodedLen(len(plain)) < 0 {
 		return failf(badData, "a response of %d bytes is too large for snappy; request STREAMED_XOR_CHUNKS", len(plain))
 	}
@@ -86,43 +86,60 @@ func (a *API) readSamples(ctx context.Context, w http.ResponseWriter, queries []
 	return nil
 }
 
-// querySamples returns the result of one query.
-func (a *API) querySamples(ctx context.Context, query *prompb.Query, external labels.Labels, c *sampleCount) (*prompb.QueryResult, error) {
+// selectRead returns the series of one query. Clients merge the series of several servers, so these are sorted.
+func (a *API) selectRead(ctx context.Context, query *prompb.Query, external labels.Labels) (*querier.Selection, error) {
 	ms, err := a.readMatchers(ctx, query.Matchers, external)
 	if err != nil {
 		return nil, err
 	}
-	q, err := a.opts.Engine.Queryable().Querier(query.StartTimestampMs, query.EndTimestampMs)
+	return a.opts.Engine.Select(ctx, querier.SelectRequest{
+		Span: spanOf(query), Selectors: [][]*labels.Matcher{ms}, Sorted: true, LabelsOnly: query.GetHints().GetFunc() == "series",
+	})
+}
+
+// spanOf returns the times of a query. Those of its hints may be incomplete.
+func spanOf(query *prompb.Query) series.Span {
+	return series.Span{Mint: query.StartTimestampMs, Maxt: query.EndTimestampMs}
+}
+
+// appendResult appends the fields of the QueryResult of one query.
+func (a *API) appendResult(ctx context.Context, dst []byte, query *prompb.Query, external labels.Labels, c *sampleCount) ([]byte, error) {
+	found, err := a.selectRead(ctx, query, external)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = q.Close() }()
-	result := &prompb.QueryResult{}
-	set := q.Select(ctx, true, readHints(query), ms...)
-	var it chunkenc.Iterator
-	for set.Next() {
-		s := set.At()
-		if a.omits(s, "remote_read") {
+	defer found.Close()
+
+	added := series.FromLabels(nil, external)
+	var it merge.SampleIterator
+	var message []byte
+	for _, s := range found.Series {
+		if a.omits(s.Labels, "remote_read") {
 			continue
 		}
-		if err := c.account.Take(readSeriesBytes+3*int64(s.Labels().Len())*readLabelBytes, remoteRead); err != nil {
+		message = appendLabelFields(message[:0], s.Labels, added)
+		if err := c.account.Take(readCopies*int64(len(message)), remoteRead); err != nil {
 			return nil, err
 		}
-		it = s.Iterator(it)
-		ts := &prompb.TimeSeries{Labels: wireLabels(s.Labels(), external)}
-		if err := appendSamples(ts, it, c); err != nil {
+		it.Reset(ctx, s.Chunks, spanOf(query))
+		message, err = appendSampleFields(message, &it, c)
+		if err != nil {
 			return nil, err
 		}
-		result.Timeseries = append(result.Timeseries, ts)
+
+		// Append would grow a large slice by only a quarter, and so copy it five times as much.
+		if cap(dst)-len(dst) < maxFieldHeader+len(message) {
+			dst = slices.Grow(dst, len(dst)+len(message))
+		}
+		dst = protowire.AppendBytes(protowire.AppendTag(dst, resultSeries, protowire.BytesType), message)
 	}
-	return result, set.Err()
+	return dst, nil
 }
 
-// A response with all samples needs their memory three times: as messages, as bytes, and compressed.
+// A response with all samples needs its memory four times: in a slice that doubles, in the previous slice, and compressed.
 const (
-	readSeriesBytes    = 200
-	readLabelBytes     = 64
-	readSampleBytes    = 64 // Slices may grow to twice the size that they need.
+	readCopies         = 4
+	readSampleBytes    = readCopies * 18
 	readHistogramBytes = 2048
 	remoteRead         = "an answer to a remote read"
 )
@@ -147,45 +164,40 @@ func (c *sampleCount) next(bytes int64) error {
 	return c.account.Take(atOnce, remoteRead)
 }
 
-func appendSamples(ts *prompb.TimeSeries, it chunkenc.Iterator, c *sampleCount) error {
+// appendSampleFields appends the samples and the histograms of a TimeSeries.
+func appendSampleFields(dst []byte, it *merge.SampleIterator, c *sampleCount) ([]byte, error) {
+	var histograms []byte // They follow all floats.
 	for typ := it.Next(); typ != chunkenc.ValNone; typ = it.Next() {
-		bytes := int64(readSampleBytes)
-		if typ != chunkenc.ValFloat {
-			bytes = readHistogramBytes
-		}
-		if err := c.next(bytes); err != nil {
-			return err
-		}
-		switch typ {
-		case chunkenc.ValFloat:
+		if typ == chunkenc.ValFloat {
+			if err := c.next(readSampleBytes); err != nil {
+				return nil, err
+			}
 			t, v := it.At()
-			ts.Samples = append(ts.Samples, prompb.Sample{Timestamp: t, Value: v})
-		case chunkenc.ValHistogram:
-			ts.Histograms = append(ts.Histograms, prompb.FromIntHistogram(it.AtHistogram(nil)))
-		case chunkenc.ValFloatHistogram:
-			ts.Histograms = append(ts.Histograms, prompb.FromFloatHistogram(it.AtFloatHistogram(nil)))
+			dst = appendSampleField(dst, t, v)
+			continue
 		}
-	}
-	return it.Err()
-}
 
-// wireLabels returns the labels of a series, and the external labels that it does not have.
-func wireLabels(ls, external labels.Labels) []prompb.Label {
-	if external.IsEmpty() {
-		return prompb.FromLabels(ls, nil)
-	}
-	b := labels.NewBuilder(ls)
-	external.Range(func(l labels.Label) {
-		if !ls.Has(l.Name) {
-			b.Set(l.Name, l.Value)
+		if err := c.next(readHistogramBytes); err != nil {
+			return nil, err
 		}
-	})
-	return prompb.FromLabels(b.Labels(), nil)
+		var h prompb.Histogram
+		if typ == chunkenc.ValHistogram {
+			h = prompb.FromIntHistogram(it.AtHistogram(nil))
+		} else {
+			h = prompb.FromFloatHistogram(it.AtFloatHistogram(nil))
+		}
+		var err error
+		histograms, err = appendMessageField(histograms, seriesHistograms, &h)
+		if err != nil {
+			return nil, err
+		}
+	}
+	return append(dst, histograms...), it.Err()
 }
 
 // omits reports whether a series has deltas, and counts it then. A receiver would compute wrong rates from them.
-func (a *API) omits(s interface{ Labels() labels.Labels }, from string) bool {
-	delta := s.Labels().Get(series.TemporalityLabel) == series.Delta
+func (a *API) omits(ls series.Labels, from string) bool {
+	delta := ls.IsDelta()
 	if delta && a.opts.OmittedDeltas != nil {
 		a.opts.OmittedDeltas(from)
 	}

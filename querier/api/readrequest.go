@@ -10,7 +10,6 @@ import (
 	"github.com/klauspost/compress/snappy"
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/prompb"
-	promstorage "github.com/prometheus/prometheus/storage"
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/barograph-db/barograph/querier"
@@ -176,14 +175,4 @@ func (a *API) readMatchers(ctx context.Context, wire []*prompb.LabelMatcher, ext
 	}
 	a.countReads(ctx, ms)
 	return ms, nil
-}
-
-// readHints returns the client's hints for its query. The times are the query's own, since hints may be incomplete.
-func readHints(q *prompb.Query) *promstorage.SelectHints {
-	hints := &promstorage.SelectHints{Start: q.StartTimestampMs, End: q.EndTimestampMs}
-	if h := q.Hints; h != nil {
-		hints.Step, hints.Range = h.StepMs, h.RangeMs
-		hints.Func, hints.Grouping, hints.By = h.Func, h.Grouping, h.By
-	}
-	return hints
 }

@@ -11,8 +11,11 @@ import (
 	"github.com/prometheus/prometheus/prompb"
 	"github.com/prometheus/prometheus/tsdb/chunkenc"
 	"github.com/prometheus/prometheus/tsdb/chunks"
+	"google.golang.org/protobuf/encoding/protowire"
 
+	"github.com/barograph-db/barograph/querier/merge"
 	"github.com/barograph-db/barograph/storage/base/panics"
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 // frameWriter writes the frames of a streamed remote-read answer:
@@ -23,27 +26,41 @@ import (
 // one series.
 type frameWriter struct {
 	w   http.ResponseWriter
-	buf []byte
+	buf []byte // frames that are not sent yet
 	// begun says that something was sent, so an error can't be reported any more.
 	begun bool
 }
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-func (f *frameWriter) write(msg *prompb.ChunkedReadResponse) error {
-	size := msg.Size()
-	f.buf = binary.AppendUvarint(f.buf[:0], uint64(size))
-	from := len(f.buf) + crc32.Size
-	if need := from + size; need > cap(f.buf) {
-		f.buf = append(make([]byte, 0, need+need/4), f.buf...)
+// write adds a frame with the fields of a ChunkedSeries. It sends the frames when they fill a buffer, since a write to the network
+// costs more than encoding a series.
+func (f *frameWriter) write(queryIndex int, fields []byte) error {
+	var tail []byte
+	if queryIndex != 0 {
+		tail = protowire.AppendVarint(protowire.AppendTag(nil, frameQueryIndex, protowire.VarintType), uint64(queryIndex))
 	}
-	f.buf = f.buf[:from+size]
-	if _, err := msg.MarshalToSizedBuffer(f.buf[from:]); err != nil {
-		return err
+	size := protowire.SizeTag(frameSeries) + protowire.SizeBytes(len(fields)) + len(tail)
+	f.buf = binary.BigEndian.AppendUint32(binary.AppendUvarint(f.buf, uint64(size)), 0)
+
+	start := len(f.buf)
+	f.buf = append(appendFieldHeader(f.buf, frameSeries, len(fields)), fields...)
+	f.buf = append(f.buf, tail...)
+	binary.BigEndian.PutUint32(f.buf[start-crc32.Size:], crc32.Checksum(f.buf[start:], castagnoli))
+
+	if len(f.buf) < spillBytes {
+		return nil
 	}
-	binary.BigEndian.PutUint32(f.buf[from-crc32.Size:], crc32.Checksum(f.buf[from:], castagnoli))
+	return f.flush()
+}
+
+func (f *frameWriter) flush() error {
+	if len(f.buf) == 0 {
+		return nil
+	}
 	f.begun = true
 	_, err := f.w.Write(f.buf)
+	f.buf = f.buf[:0]
 	return err
 }
 
@@ -65,7 +82,7 @@ func (a *API) streamChunks(ctx context.Context, w http.ResponseWriter, queries [
 	w.Header().Set("Content-Type", "application/x-streamed-protobuf; proto=prometheus.ChunkedReadResponse")
 	f := &frameWriter{w: w}
 	for i, q := range queries {
-		if err := a.queryChunks(ctx, f, int64(i), q, external); err != nil {
+		if err := a.queryChunks(ctx, f, i, q, external); err != nil {
 			if f.begun {
 				a.opts.Logger.Error("streamed remote read was cut off", "query", i, "err", err)
 				f.breakOff()
@@ -77,66 +94,68 @@ func (a *API) streamChunks(ctx context.Context, w http.ResponseWriter, queries [
 	return nil
 }
 
-func (a *API) queryChunks(ctx context.Context, f *frameWriter, index int64, query *prompb.Query, external labels.Labels) (err error) {
+func (a *API) queryChunks(ctx context.Context, f *frameWriter, index int, query *prompb.Query, external labels.Labels) (err error) {
 	defer panics.Recover(ctx, &err) // The caller must break off the stream.
 
-	ms, err := a.readMatchers(ctx, query.Matchers, external)
+	found, err := a.selectRead(ctx, query, external)
 	if err != nil {
 		return err
 	}
-	q, err := a.opts.Engine.Queryable().ChunkQuerier(query.StartTimestampMs, query.EndTimestampMs)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = q.Close() }()
-	// Clients merge the streams of several servers, so these must be sorted.
-	set := q.Select(ctx, true, readHints(query), ms...)
-	var it chunks.Iterator
-	for set.Next() {
-		s := set.At()
-		if a.omits(s, "remote_read") {
+	defer found.Close()
+
+	added := series.FromLabels(nil, external)
+	w := seriesWriter{frames: f, queryIndex: index, maxBytes: a.opts.MaxReadFrameBytes}
+	var it merge.ChunkIterator
+	for _, s := range found.Series {
+		if a.omits(s.Labels, "remote_read") {
 			continue
 		}
-		it = s.Iterator(it)
-		series := prompb.ChunkedSeries{Labels: wireLabels(s.Labels(), external)}
-		if err := writeSeries(f, index, series, it, a.opts.MaxReadFrameBytes); err != nil {
+		w.fields = appendLabelFields(w.fields[:0], s.Labels, added)
+		it.Reset(s.Chunks, spanOf(query))
+		if err := w.writeChunks(&it); err != nil {
 			return err
 		}
 	}
-	return set.Err()
+	return f.flush()
 }
 
-// writeSeries writes the chunks of one series in frames. Each has at least one chunk, and only its last chunk may
-// exceed maxBytes.
-func writeSeries(f *frameWriter, index int64, series prompb.ChunkedSeries, it chunks.Iterator, maxBytes int) error {
-	size := series.Size()
-	left := maxBytes - size
-	flush := func() error {
-		if len(series.Chunks) == 0 {
-			return nil
-		}
-		err := f.write(&prompb.ChunkedReadResponse{ChunkedSeries: []*prompb.ChunkedSeries{&series}, QueryIndex: index})
-		series.Chunks, left = series.Chunks[:0], maxBytes-size
-		return err
-	}
+// seriesWriter writes the series of one query in frames.
+type seriesWriter struct {
+	frames     *frameWriter
+	queryIndex int
+	maxBytes   int
+	fields     []byte // of the current ChunkedSeries
+	chunk      prompb.Chunk
+}
+
+// writeChunks writes the series whose labels are in w.fields. Each frame has at least one chunk, and only its last chunk may exceed
+// maxBytes.
+func (w *seriesWriter) writeChunks(it chunks.Iterator) (err error) {
+	labelBytes := len(w.fields)
+	left := w.maxBytes - labelBytes
 	for it.Next() {
-		meta := it.At()
-		c, err := wireChunk(meta)
+		w.chunk, err = wireChunk(it.At())
 		if err != nil {
 			return err
 		}
-		series.Chunks = append(series.Chunks, c)
-		if left -= c.Size(); left > 0 {
-			continue
-		}
-		if err := flush(); err != nil {
+		w.fields, err = appendMessageField(w.fields, seriesChunks, &w.chunk)
+		if err != nil {
 			return err
 		}
+
+		left -= w.chunk.Size()
+		if left <= 0 {
+			if err := w.frames.write(w.queryIndex, w.fields); err != nil {
+				return err
+			}
+			w.fields, left = w.fields[:labelBytes], w.maxBytes-labelBytes
+		}
 	}
-	if err := it.Err(); err != nil {
-		return err
+
+	if it.Err() != nil || len(w.fields) == labelBytes {
+		return it.Err()
 	}
-	return flush()
+	return w.frames.write(w.queryIndex, w.fields)
 }
 
 // wireEncodings has the protocol's numbers of the encodings that every client knows. Prometheus does not promise that

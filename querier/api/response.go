@@ -14,7 +14,9 @@ import (
 	"github.com/prometheus/prometheus/util/annotations"
 	"github.com/prometheus/prometheus/util/stats"
 
+	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/querier/explain"
+	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/frame"
 )
@@ -92,12 +94,17 @@ func writeError(b *body, k kind, err error) {
 
 // list writes the elements of an array.
 func list[T any](b *body, elems []T, appendElem func([]byte, T) []byte) {
+	listOf(b, len(elems), func(dst []byte, i int) []byte { return appendElem(dst, elems[i]) })
+}
+
+// listOf writes an array of n elements.
+func listOf(b *body, n int, appendElem func(dst []byte, i int) []byte) {
 	b.buf = append(b.buf, '[')
-	for i, e := range elems {
+	for i := range n {
 		if i > 0 {
 			b.buf = append(b.buf, ',')
 		}
-		b.buf = appendElem(b.buf, e)
+		b.buf = appendElem(b.buf, i)
 		if !b.spill() {
 			return
 		}
@@ -109,9 +116,12 @@ type stringList []string
 
 func (l stringList) encode(b *body) { list(b, l, appendString) }
 
-type labelSets []labels.Labels
+// labelSets are series of which only the labels are written.
+type labelSets []chunk.Series
 
-func (l labelSets) encode(b *body) { list(b, l, appendLabels) }
+func (l labelSets) encode(b *body) {
+	list(b, l, func(dst []byte, s chunk.Series) []byte { return appendLabelBytes(dst, s.Labels) })
+}
 
 // exemplars are those of one series.
 type exemplars struct {
@@ -150,7 +160,14 @@ func (d queryData) encode(b *body) {
 	b.buf = append(b.buf, `","result":`...)
 	switch v := d.value.(type) {
 	case promql.Vector:
-		encodeVector(b, v)
+		listOf(b, len(v), func(dst []byte, i int) []byte {
+			return appendSampleValue(appendLabels(append(dst, `{"metric":`...), v[i].Metric), v[i])
+		})
+	case querier.Table:
+		listOf(b, v.Len(), func(dst []byte, i int) []byte {
+			ls, sample := v.At(i)
+			return appendSampleValue(appendLabelBytes(append(dst, `{"metric":`...), ls), sample)
+		})
 	case promql.Matrix:
 		encodeMatrix(b, v)
 	case promql.Scalar:
@@ -188,20 +205,6 @@ func appendScalar(dst []byte, s promql.Scalar) []byte {
 // appendShortTime appends a time of a scalar or a string, with as many decimals as it needs.
 func appendShortTime(dst []byte, t int64) []byte {
 	return strconv.AppendFloat(dst, float64(t)/1000, 'f', -1, 64)
-}
-
-func encodeVector(b *body, v promql.Vector) {
-	b.buf = append(b.buf, '[')
-	for i := range v {
-		if i > 0 {
-			b.buf = append(b.buf, ',')
-		}
-		b.buf = appendSample(b.buf, &v[i])
-		if !b.spill() {
-			return
-		}
-	}
-	b.buf = append(b.buf, ']')
 }
 
 func encodeMatrix(b *body, m promql.Matrix) {

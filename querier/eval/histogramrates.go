@@ -176,7 +176,7 @@ func (r *histogramRates) addRun(run *chunk.HistogramRun, isThinned bool) bool {
 		seen = &histogram.FloatHistogram{}
 	}
 	r.largest = max(r.largest, seen.Size())
-	weight, total := sizeOf(seen), r.weights[len(r.weights)-1]
+	weight, total := SamplesIn(seen), r.weights[len(r.weights)-1]
 	for len(r.weights) <= len(r.sums) {
 		total += weight
 		r.weights = append(r.weights, total)
@@ -278,7 +278,7 @@ func (r *histogramRates) eval(steps Statistics) ([]*histogram.FloatHistogram, ta
 		if first := w.values[lo]; h.Count > 0 && first >= 0 {
 			factor = x.clamped(first, h.Count)
 		}
-		t.points += sizeOf(h.Mul(factor))
+		t.points += SamplesIn(h.Mul(factor))
 	}
 	return r.results.steps, t, nil
 }

@@ -82,7 +82,8 @@ func (t *tally) addWindow(samples, reads int64) {
 	t.widest = max(t.widest, samples)
 }
 
-func sizeOf(h *histogram.FloatHistogram) int64 { return int64((h.Size() + 8) / 16) }
+// SamplesIn returns how many samples a histogram counts for in the statistics and the limits of Prometheus' engine.
+func SamplesIn(h *histogram.FloatHistogram) int64 { return int64((h.Size() + 8) / 16) }
 
 func newMixed(e *scanCursor) *mixed {
 	x, g, lookback := e.scan, e.params.Grid, e.params.Lookback
@@ -125,7 +126,7 @@ func (m *mixed) eval(s *input, chunks []chunk.Chunk, out []float64, take func(in
 	for i, h := range m.out {
 		points := int64(0)
 		if h != nil {
-			points = sizeOf(h)
+			points = SamplesIn(h)
 		} else if !partial.IsAbsent(out[i]) {
 			points = 1
 			s.floats = true
@@ -277,7 +278,7 @@ func (m *mixed) count(step int, window promql.Series, seen int64) int64 {
 		}
 	}
 	for _, p := range window.Histograms {
-		n := sizeOf(p.H)
+		n := SamplesIn(p.H)
 		samples += n
 		if p.T > seen {
 			reads += n

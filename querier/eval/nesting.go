@@ -87,7 +87,7 @@ func (r *Result) uncounted() Statistics {
 		}
 		for i, h := range s.Histograms {
 			if h != nil {
-				steps.addStep(s.From+i, -sizeOf(h), -sizeOf(h))
+				steps.addStep(s.From+i, -SamplesIn(h), -SamplesIn(h))
 			}
 		}
 	}

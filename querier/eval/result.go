@@ -45,7 +45,7 @@ type Series struct {
 func (s *Series) Count() int64 {
 	n := int64(len(s.Points))
 	for _, p := range s.HPoints {
-		n += sizeOf(p.H)
+		n += SamplesIn(p.H)
 	}
 	return n + countValues(s.Values)
 }
@@ -54,7 +54,7 @@ func countValues(v partial.Values) int64 {
 	n := int64(present(v.Floats))
 	for _, h := range v.Histograms {
 		if h != nil {
-			n += sizeOf(h)
+			n += SamplesIn(h)
 		}
 	}
 	return n

@@ -15,10 +15,8 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// NewChunkSeriesSet returns the series of a set with iterators over their chunks. The chunks are ordered by start and
-// do not overlap. They have the encodings that every client of remote read knows: XOR and the two of histograms. Stored
-// chunks with these encodings are returned unchanged where possible; others are encoded again on the way, without start
-// timestamps, since clients can't ask for these. The caller closes the set after the last use of what came from it.
+// NewChunkSeriesSet returns the series of a set, each with a ChunkIterator. The caller closes the set after the last use of what
+// came from it.
 func NewChunkSeriesSet(set chunk.SeriesSet, opts Options) promstorage.ChunkSeriesSet {
 	return &chunkSeriesSet{newReader(set, opts)}
 }
@@ -26,12 +24,12 @@ func NewChunkSeriesSet(set chunk.SeriesSet, opts Options) promstorage.ChunkSerie
 type chunkSeriesSet struct{ *reader }
 
 func (s *chunkSeriesSet) At() promstorage.ChunkSeries {
-	return &chunkSeries{entry: s.cur, opts: &s.opts}
+	return &chunkSeries{entry: s.cur, within: s.opts.span()}
 }
 
 type chunkSeries struct {
 	entry
-	opts *Options
+	within series.Span
 }
 
 // Labels of the series.
@@ -39,24 +37,22 @@ func (s *chunkSeries) Labels() labels.Labels { return s.labels }
 
 // Iterator over the chunks of the series. It reuses the given one if it can.
 func (s *chunkSeries) Iterator(reuse chunks.Iterator) chunks.Iterator {
-	it, ok := reuse.(*chunkIterator)
+	it, ok := reuse.(*ChunkIterator)
 	if !ok {
-		it = &chunkIterator{}
+		it = &ChunkIterator{}
 	}
-	*it = chunkIterator{samples: it.samples}
-	it.left, it.err = s.opts.fit(s.chunks)
+	it.Reset(s.chunks, s.within)
 	return it
 }
 
-// fit returns chunks that don't overlap and, unless WholeChunks is set, lie within the times. Most are returned
-// unchanged.
-func (o *Options) fit(cs []chunk.Chunk) ([]chunk.Chunk, error) {
+// fit returns chunks that don't overlap, and lie within a time range. Most are returned unchanged.
+func fit(cs []chunk.Chunk, within series.Span) ([]chunk.Chunk, error) {
 	var outside []chunk.Interval
-	if !o.WholeChunks && o.Mint > math.MinInt64 {
-		outside = append(outside, chunk.Interval{MinT: math.MinInt64, MaxT: o.Mint - 1})
+	if within.Mint > math.MinInt64 {
+		outside = append(outside, chunk.Interval{MinT: math.MinInt64, MaxT: within.Mint - 1})
 	}
-	if !o.WholeChunks && o.Maxt < math.MaxInt64 {
-		outside = append(outside, chunk.Interval{MinT: o.Maxt + 1, MaxT: math.MaxInt64})
+	if within.Maxt < math.MaxInt64 {
+		outside = append(outside, chunk.Interval{MinT: within.Maxt + 1, MaxT: math.MaxInt64})
 	}
 	cs, err := chunk.Without(cs, outside)
 	if err != nil {
@@ -65,7 +61,10 @@ func (o *Options) fit(cs []chunk.Chunk) ([]chunk.Chunk, error) {
 	return chunk.Compact(make([]chunk.Chunk, 0, len(cs)), cs)
 }
 
-type chunkIterator struct {
+// ChunkIterator returns the chunks of a series ordered by start, and without overlap. They have the encodings that every client of
+// remote read knows: XOR and the two of histograms. Stored chunks with these encodings are returned unchanged where possible;
+// others are encoded again on the way, without start timestamps, since clients can't ask for these.
+type ChunkIterator struct {
 	left    []chunk.Chunk
 	ready   []chunk.Chunk // In Prometheus' encodings, before those left.
 	cur     chunks.Meta
@@ -73,8 +72,14 @@ type chunkIterator struct {
 	samples chunk.Iterator // for chunks that are encoded again
 }
 
+// Reset starts over with the chunks of another series, and leaves out their samples beyond a time range.
+func (it *ChunkIterator) Reset(chunks []chunk.Chunk, within series.Span) {
+	*it = ChunkIterator{samples: it.samples}
+	it.left, it.err = fit(chunks, within)
+}
+
 // Next moves to the next chunk.
-func (it *chunkIterator) Next() bool {
+func (it *ChunkIterator) Next() bool {
 	if it.err != nil || len(it.ready) == 0 && len(it.left) == 0 {
 		return false
 	}
@@ -90,7 +95,7 @@ func (it *chunkIterator) Next() bool {
 }
 
 // encode returns a chunk in encodings that every client knows.
-func (it *chunkIterator) encode(c chunk.Chunk) ([]chunk.Chunk, error) {
+func (it *ChunkIterator) encode(c chunk.Chunk) ([]chunk.Chunk, error) {
 	all, err := chunk.ToLibrary(c)
 	if err != nil || !slices.ContainsFunc(all, hasStarts) {
 		return all, err
@@ -112,7 +117,7 @@ func hasStarts(c chunk.Chunk) bool {
 }
 
 // withoutStarts appends a chunk's samples to dst without their start timestamps.
-func (it *chunkIterator) withoutStarts(dst []chunk.Chunk, c chunk.Chunk) ([]chunk.Chunk, error) {
+func (it *ChunkIterator) withoutStarts(dst []chunk.Chunk, c chunk.Chunk) ([]chunk.Chunk, error) {
 	it.samples.Reset([]chunk.Chunk{c})
 	if c.Enc == chunk.XOR2 {
 		var a chunk.XORAppender
@@ -142,10 +147,10 @@ func (it *chunkIterator) withoutStarts(dst []chunk.Chunk, c chunk.Chunk) ([]chun
 }
 
 // At returns the chunk.
-func (it *chunkIterator) At() chunks.Meta { return it.cur }
+func (it *ChunkIterator) At() chunks.Meta { return it.cur }
 
 // Err returns what ended the iteration early.
-func (it *chunkIterator) Err() error { return it.err }
+func (it *ChunkIterator) Err() error { return it.err }
 
 // encodings are Prometheus' numbers for ours.
 var encodings = [...]chunkenc.Encoding{

@@ -3,8 +3,8 @@
 //
 //	sets, each in the order of series.Compare
 //	   └─ Sets          k-way merge; the chunks of equal series in one list by start
-//	        ├─ NewSeriesSet       samples, for promql
-//	        └─ NewChunkSeriesSet  chunks without overlap, for remote read
+//	        ├─ SampleIterator, NewSeriesSet       samples, for promql and for responses
+//	        └─ ChunkIterator, NewChunkSeriesSet   chunks without overlap, for remote read and for blocks
 //
 // The same series may come from several sets, with chunks that overlap: from several replicas, or because late samples
 // are stored beside earlier ones. chunk.NewIterator returns only one sample for each timestamp.

@@ -7,13 +7,14 @@ import (
 	"github.com/prometheus/prometheus/tsdb/chunkenc"
 
 	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 // checkEvery is after how many samples the context is checked: some ten microseconds.
 const checkEvery = 1024
 
-// iterator is a chunk iterator that stays within a time range, and stops when the context ends.
-type iterator struct {
+// SampleIterator is a chunk iterator that stays within a time range, and stops when the context ends. Its zero value needs a Reset.
+type SampleIterator struct {
 	chunk.Iterator
 	ctx        context.Context
 	mint, maxt int64
@@ -25,16 +26,16 @@ type iterator struct {
 	ahead      map[int64]int64 // see startsAhead; nil until it is asked for
 }
 
-// reset starts over with another series, and reuses the iterator's memory.
-func (it *iterator) reset(s *sampleSeries) {
-	it.Iterator.Reset(s.chunks)
-	it.ctx, it.mint, it.maxt = s.ctx, s.mint, s.maxt
+// Reset starts over with the chunks of another series, and reuses the iterator's memory.
+func (it *SampleIterator) Reset(ctx context.Context, chunks []chunk.Chunk, within series.Span) {
+	it.Iterator.Reset(chunks)
+	it.ctx, it.mint, it.maxt = ctx, within.Mint, within.Maxt
 	it.started, it.done, it.err = false, false, nil
-	it.chunks, it.ahead = s.chunks, nil
+	it.chunks, it.ahead = chunks, nil
 }
 
 // Next moves to the next sample that lies within the times.
-func (it *iterator) Next() chunkenc.ValueType {
+func (it *SampleIterator) Next() chunkenc.ValueType {
 	if !it.started {
 		return it.Seek(it.mint)
 	}
@@ -45,7 +46,7 @@ func (it *iterator) Next() chunkenc.ValueType {
 }
 
 // Seek moves to the first sample at or after t. It does not move if it is already there.
-func (it *iterator) Seek(t int64) chunkenc.ValueType {
+func (it *SampleIterator) Seek(t int64) chunkenc.ValueType {
 	if it.done || it.stopped() {
 		return chunkenc.ValNone
 	}
@@ -53,7 +54,7 @@ func (it *iterator) Seek(t int64) chunkenc.ValueType {
 	return it.clip(it.Iterator.Seek(max(t, it.mint)))
 }
 
-func (it *iterator) clip(v chunkenc.ValueType) chunkenc.ValueType {
+func (it *SampleIterator) clip(v chunkenc.ValueType) chunkenc.ValueType {
 	if v == chunkenc.ValNone || it.AtT() > it.maxt {
 		it.done = true
 		return chunkenc.ValNone
@@ -62,7 +63,7 @@ func (it *iterator) clip(v chunkenc.ValueType) chunkenc.ValueType {
 }
 
 // stopped checks the context now and then, and lets other goroutines run.
-func (it *iterator) stopped() bool {
+func (it *SampleIterator) stopped() bool {
 	it.seen++
 	if it.seen%checkEvery != 0 {
 		return false
@@ -74,7 +75,7 @@ func (it *iterator) stopped() bool {
 }
 
 // Err returns what ended the iteration early.
-func (it *iterator) Err() error {
+func (it *SampleIterator) Err() error {
 	if it.err != nil {
 		return it.err
 	}

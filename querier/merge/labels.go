@@ -1,30 +1,21 @@
 package merge
 
 import (
+	"unsafe"
+
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// Labels converts labels with two allocations, however many there are: one string for all names and values, and the
-// builder's result.
+// Labels converts labels with one allocation, however many there are. The result does not refer to l.
 func Labels(b *labels.ScratchBuilder, l series.Labels) labels.Labels {
 	b.Reset()
-	all, end := string(l), 0
 	for name, value := range l.All() {
-		end += prefixLen(len(name)) + len(name)
-		n := all[end-len(name) : end]
-		end += prefixLen(len(value)) + len(value)
-		b.Add(n, all[end-len(value):end])
+		b.Add(view(name), view(value))
 	}
-	return b.Labels()
+	return b.Labels() // It copies the names and values.
 }
 
-// prefixLen is how many bytes the length n takes as uvarint.
-func prefixLen(n int) int {
-	k := 1
-	for ; n >= 0x80; n >>= 7 {
-		k++
-	}
-	return k
-}
+// view returns immutable bytes as a string.
+func view(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }

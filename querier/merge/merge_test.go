@@ -155,7 +155,7 @@ func TestMergeChunksAgainstNaive(t *testing.T) {
 	for seed := range uint64(40) {
 		rnd := rand.New(rand.NewPCG(seed, 2))
 		sets, tr := build(t, rnd, 1+rnd.IntN(4))
-		opts := merge.Options{Mint: rnd.Int64N(2000), Maxt: 2000 + rnd.Int64N(3000), WholeChunks: seed%2 == 0}
+		opts := merge.Options{Mint: rnd.Int64N(2000), Maxt: 2000 + rnd.Int64N(3000)}
 		set := merge.NewChunkSeriesSet(merge.Sets(sets), opts)
 		for set.Next() {
 			s := set.At()
@@ -176,10 +176,7 @@ func TestMergeChunksAgainstNaive(t *testing.T) {
 				require.Equal(t, last, m.MaxTime)
 			}
 			require.NoError(t, it.Err())
-			want := tr.times(name)
-			if !opts.WholeChunks {
-				want = within(want, opts.Mint, opts.Maxt)
-			}
+			want := within(tr.times(name), opts.Mint, opts.Maxt)
 			require.Len(t, got, len(want))
 			require.True(t, slices.Equal(want, got))
 		}

@@ -10,19 +10,20 @@ import (
 	"github.com/prometheus/prometheus/util/annotations"
 
 	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 // Options of a set.
 type Options struct {
 	// Mint and Maxt are inclusive, in milliseconds. Samples outside are left out.
 	Mint, Maxt int64
-	// WholeChunks leaves chunks as they are that reach beyond Mint and Maxt. It applies to NewChunkSeriesSet.
-	WholeChunks bool
 	// Sorted asks for the order of labels.Compare, for which all series are held in memory.
 	Sorted bool
 	// Hold is called with each series before it is returned. Its error ends the set. It may be nil.
 	Hold func(chunk.Series) error
 }
+
+func (o *Options) span() series.Span { return series.Span{Mint: o.Mint, Maxt: o.Maxt} }
 
 // NewSeriesSet returns the series of a set with iterators over their samples. They stop with the context's error soon
 // after it has ended. The caller closes the set after the last use of what came from it.
@@ -36,13 +37,13 @@ type seriesSet struct {
 }
 
 func (s *seriesSet) At() promstorage.Series {
-	return &sampleSeries{ctx: s.ctx, entry: s.cur, mint: s.opts.Mint, maxt: s.opts.Maxt}
+	return &sampleSeries{ctx: s.ctx, entry: s.cur, within: s.opts.span()}
 }
 
 type sampleSeries struct {
 	entry
-	ctx        context.Context
-	mint, maxt int64
+	ctx    context.Context
+	within series.Span
 }
 
 // Labels of the series.
@@ -50,11 +51,11 @@ func (s *sampleSeries) Labels() labels.Labels { return s.labels }
 
 // Iterator over the samples of the series. It reuses the given one if it can.
 func (s *sampleSeries) Iterator(reuse chunkenc.Iterator) chunkenc.Iterator {
-	it, ok := reuse.(*iterator)
+	it, ok := reuse.(*SampleIterator)
 	if !ok {
-		it = &iterator{}
+		it = &SampleIterator{}
 	}
-	it.reset(s)
+	it.Reset(s.ctx, s.chunks, s.within)
 	return it
 }
 

@@ -19,7 +19,7 @@ import (
 const maxAhead = 1000
 
 // AtST is the current start timestamp, 0 where it is unknown.
-func (it *iterator) AtST() int64 {
+func (it *SampleIterator) AtST() int64 {
 	st := it.Iterator.AtST()
 	if st != 0 || len(it.chunks) == 0 {
 		return st

@@ -2,6 +2,7 @@ package queriertest
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"time"
 
@@ -26,12 +27,12 @@ func NewStorage(tb testing.TB, store leaf.Store, write Write) promstorage.Storag
 	if err != nil {
 		tb.Fatal(err)
 	}
-	return &storage{SampleAndChunkQueryable: e.Queryable(), engine: e, write: write}
+	return &storage{Queryable: e.Queryable(), engine: e, write: write}
 }
 
 // NewClusterStorage is like NewStorage for a cluster. Before each query of Columnar, next chooses the engine.
 func NewClusterStorage(c *Cluster, next func() *querier.Engine, write Write) promstorage.Storage {
-	return &storage{SampleAndChunkQueryable: c.Engines[0].Queryable(), engine: c.Engines[0], next: next, write: write}
+	return &storage{Queryable: c.Engines[0].Queryable(), engine: c.Engines[0], next: next, write: write}
 }
 
 // Columnar returns the engine for storages of NewStorage. Tests wrap the storage's queryable, and the engine could then
@@ -60,14 +61,19 @@ func unwrap(q promstorage.Queryable) promstorage.Queryable {
 	case s.next != nil:
 		return s.next().Queryable()
 	}
-	return s.SampleAndChunkQueryable
+	return s.Queryable
 }
 
 type storage struct {
-	promstorage.SampleAndChunkQueryable
+	promstorage.Queryable
 	engine *querier.Engine
 	next   func() *querier.Engine // nil: always the same engine
 	write  Write
+}
+
+// ChunkQuerier is not supported, since the tests of PromQL read only samples.
+func (*storage) ChunkQuerier(int64, int64) (promstorage.ChunkQuerier, error) {
+	return nil, errors.ErrUnsupported
 }
 
 // AppenderV2 collects samples and writes them on Commit.

@@ -105,6 +105,10 @@ func TestOpen(t *testing.T) {
 		raw, _ := o.Raw(nil)
 		require.Equal(t, chunk.Raw, raw.Enc)
 		same(raw, len(ts))
+		library, err := chunk.ToLibrary(raw)
+		require.NoError(t, err)
+		require.Equal(t, chunk.XOR, library[0].Enc)
+		same(library[0], min(len(ts), chunk.MaxSamples))
 		it, n := chunk.NewIterator([]chunk.Chunk{raw}), 0
 		for ; it.Next() != chunkenc.ValNone; n++ {
 			gotT, gotV := it.At()

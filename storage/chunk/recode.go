@@ -14,6 +14,7 @@ type encoder struct {
 	ts    []int64 // Timestamps collected by Recode.
 	vs    []float64
 	buf   []byte
+	xor   XORAppender
 	histograms
 }
 
@@ -124,6 +125,8 @@ func ToLibrary(c Chunk) ([]Chunk, error) {
 			return appendRebuilt(nil, []Chunk{c})
 		}
 		return toXOR(c)
+	case Raw:
+		return toXOR(c)
 	}
 	return []Chunk{c}, nil
 }
@@ -137,12 +140,13 @@ func toXOR(c Chunk) ([]Chunk, error) {
 	}
 	e.ts, e.vs = ts, vs
 	chunks := make([]Chunk, 0, (len(ts)+MaxSamples-1)/MaxSamples)
-	var a XORAppender
-	for i, t := range ts {
-		if a.Len() == MaxSamples {
-			chunks = append(chunks, a.Close())
+	for from := 0; from < len(ts); from += MaxSamples {
+		e.xor.Reset()
+		for i := from; i < min(from+MaxSamples, len(ts)); i++ {
+			e.xor.Append(ts[i], vs[i])
 		}
-		a.Append(t, vs[i])
+		converted, _ := e.xor.Snapshot(make([]byte, 0, e.xor.Size()))
+		chunks = append(chunks, converted)
 	}
-	return append(chunks, a.Close()), nil
+	return chunks, nil
 }

@@ -62,6 +62,17 @@ func (l Labels) Fingerprint() Fingerprint { return Fingerprint(xxhash.Sum64(l)) 
 
 // next returns the first label of l and the rest. ok is false at the end and for invalid bytes.
 func (l Labels) next() (name, value []byte, rest Labels, ok bool) {
+	// Both lengths nearly always fit in one byte.
+	if len(l) > 0 && l[0] < 0x80 {
+		nameEnd := int(l[0]) + 1
+		if nameEnd < len(l) && l[nameEnd] < 0x80 {
+			end := nameEnd + 1 + int(l[nameEnd])
+			if end <= len(l) {
+				return l[1:nameEnd:nameEnd], l[nameEnd+1 : end : end], l[end:], true
+			}
+		}
+	}
+
 	if name, rest, ok = cut(l); !ok {
 		return nil, nil, nil, false
 	}
