@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"sync"
 
 	"github.com/prometheus/prometheus/tsdb/chunkenc"
 
@@ -77,9 +78,18 @@ func (b *batch) late(p *page, j uint32, s series.Sample) frame.Reason {
 	return 0
 }
 
+// shortList is the first memory of a list of late samples.
+type shortList [tightLate]series.Sample
+
+// shortLists keeps floats in random order from leaving garbage for every few samples.
+var shortLists = sync.Pool{New: func() any { return new(shortList) }}
+
 // addToList adds a late sample to the list of its series.
 func (b *batch) addToList(p *page, j uint32, s series.Sample) {
 	sd := p.needSide(j)
+	if sd.late == nil {
+		sd.late = shortLists.Get().(*shortList)[:0]
+	}
 	at, found := slices.BinarySearchFunc(sd.late, s.T, func(x series.Sample, t int64) int { return cmp.Compare(x.T, t) })
 	if found {
 		if b.replaces(s, sd.late[at]) {

@@ -158,10 +158,14 @@ func (b *batch) mergeList(p *page, j uint32) {
 		}
 	}
 
+	if cap(list) == tightLate {
+		shortLists.Put((*shortList)(list[:tightLate]))
+	}
+
 	had := c.open.Allocated()
 	c.open.Reset()
 	for i, t := range b.times {
-		c.open.AppendUpTo(t, b.values[i], len(b.times))
+		c.open.AppendShort(t, b.values[i])
 	}
 	b.tally.lateBytes += int64(c.open.Allocated() - had)
 }
