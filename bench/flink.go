@@ -71,7 +71,11 @@ func (c *config) measureFlink(ctx context.Context, plan *flinkPlan, t *pushTarge
 	}
 
 	if !t.isBarograph() {
-		result.notes = append(result.notes, trial.describePeer(ctx))
+		note, err := trial.describePeer(ctx)
+		if err != nil {
+			return err
+		}
+		result.notes = append(result.notes, note)
 		return nil
 	}
 	return errors.Join(trial.log.limitErr, trial.checkStored(ctx))

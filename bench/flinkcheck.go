@@ -63,10 +63,12 @@ func (l *pushLog) compare(kind *clientKind, f *clientFamily, stored queryResult)
 
 // describePeer says how many instances a peer has stored at all. Peers do not promise to store what they acknowledge, and one that
 // drops pushes would otherwise just look cheap.
-func (l *flinkLoad) describePeer(ctx context.Context) string {
+func (l *flinkLoad) describePeer(ctx context.Context) (string, error) {
 	reader := l.target.processes[len(l.target.processes)-1].current()
 	if reader.name == "victoria-metrics" {
-		_ = call(ctx, reader, "/internal/force_flush") // If it fails, the query only misses the last seconds.
+		if err := forceFlush(ctx, reader); err != nil {
+			return "", err
+		}
 		pause(ctx, time.Second)
 	} else {
 		pause(ctx, l.plan.interval) // Prometheus has yet to scrape the last pushes.
@@ -76,12 +78,12 @@ func (l *flinkLoad) describePeer(ctx context.Context) string {
 	for _, kind := range []*clientKind{l.plan.taskManager, l.plan.agent} {
 		stored, err := l.storedValues(ctx, reader, kind, kind.families[0])
 		if err != nil {
-			return fmt.Sprintf("A query at the end failed: %v.", err)
+			return fmt.Sprintf("A query at the end failed: %v.", err), nil
 		}
 		found += len(stored)
 	}
 	for _, pushes := range l.log.acked {
 		acked += min(pushes, 1)
 	}
-	return fmt.Sprintf("A query at the end found %d of the %d instances whose pushes it accepted.", found, acked)
+	return fmt.Sprintf("A query at the end found %d of the %d instances whose pushes it accepted.", found, acked), nil
 }

@@ -19,9 +19,14 @@ const (
 	victoriaTimeout       = 20 * time.Minute
 )
 
+// forceFlush makes VictoriaMetrics flush its buffers, whose samples no query sees. Since version 1.158, it accepts only POST.
+func forceFlush(ctx context.Context, s *server) error {
+	return post(ctx, "http://"+s.addr+"/internal/force_flush")
+}
+
 // flushVictoria makes VictoriaMetrics flush its buffers, and waits until the data is in files.
 func flushVictoria(ctx context.Context, s *server) error {
-	if err := call(ctx, s, "/internal/force_flush"); err != nil {
+	if err := forceFlush(ctx, s); err != nil {
 		return err
 	}
 	// The flush only creates in-memory parts, for which version 1.79 has no metric. Together with the idle time that
@@ -38,7 +43,7 @@ func mergeVictoria(ctx context.Context, s *server) error {
 	if err := flushVictoria(ctx, s); err != nil {
 		return err
 	}
-	if err := call(ctx, s, "/internal/force_merge"); err != nil {
+	if err := post(ctx, "http://"+s.addr+"/internal/force_merge"); err != nil {
 		return err
 	}
 	return awaitVictoria(ctx, s)

@@ -133,9 +133,7 @@ scrape_configs:
 	await := func(query string) {
 		eventually(t, time.Minute, query, func() bool {
 			if server.flush != "" {
-				resp, err := client.Get("http://" + addr + server.flush)
-				require.NoError(t, err)
-				require.NoError(t, resp.Body.Close())
+				postTo(t, addr, server.flush)
 			}
 			return len(valuesAt(t, addr, query, time.Now())) > 0
 		})

@@ -181,18 +181,22 @@ func (v *victoria) fill(b *testing.B, c *counters) {
 		}
 		_ = w.CloseWithError(out.Flush())
 	}()
-	resp, err := http.Post("http://"+v.addr+"/api/v1/import", "application/json", r)
-	require.NoError(b, err)
-	require.NoError(b, resp.Body.Close())
-	require.Less(b, resp.StatusCode, 300)
-	v.get(b, "/internal/force_flush")
-	v.get(b, "/internal/force_merge")
+	v.post(b, "/api/v1/import", r)
+	v.post(b, "/internal/force_flush", http.NoBody)
+	v.post(b, "/internal/force_merge", http.NoBody)
 	last := time.Duration(-1) // It merges in the background.
 	require.Eventually(b, func() bool {
 		before := last
 		last = v.cpu(b)
 		return last-before <= 20*time.Millisecond
 	}, 2*time.Minute, time.Second)
+}
+
+func (v *victoria) post(b *testing.B, path string, body io.Reader) {
+	resp, err := http.Post("http://"+v.addr+path, "application/json", body)
+	require.NoError(b, err)
+	require.NoError(b, resp.Body.Close())
+	require.Less(b, resp.StatusCode, 300, path)
 }
 
 func (v *victoria) get(b *testing.B, path string) string {
