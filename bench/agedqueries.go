@@ -239,11 +239,7 @@ func (m *queryMeter) cpuAtRest(ctx context.Context) (time.Duration, error) {
 func (q agedQuery) send(ctx context.Context, s *server) ([]byte, error) {
 	form := maps.Clone(q.form)
 	maps.Copy(form, s.target.query)
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+s.addr+q.path+"?"+form.Encode(), nil)
-	if err != nil {
-		return nil, err
-	}
-	return sendQuery(req)
+	return s.send(ctx, apiRequest{path: q.path + "?" + form.Encode()})
 }
 
 // decode returns the answer in the body of a response. The entries of a list become series without points.

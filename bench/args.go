@@ -74,7 +74,7 @@ func (c *command) ownFlags(s *settings) *flag.FlagSet {
 }
 
 // selectable are the commands that a flag of the same name selects. If several are given, the first in this list runs.
-var selectable = []string{"scale", "backup", "remote-write", "soak", "overload", "scrapes", "pushes", "rules", "live", "variables"}
+var selectable = []string{"scale", "backup", "remote-write", "soak", "overload", "pushes", "rules", "live"}
 
 // irregularNames has the flags whose name without a command is not COMMAND-FLAG. Three of them also select their command.
 var irregularNames = map[string]string{
@@ -82,7 +82,6 @@ var irregularNames = map[string]string{
 	"backup-parts":         "backup",
 	"remote-write-parts":   "remote-write",
 	"rules-group-interval": "rules-interval",
-	"scrapes-exporters":    "scrapes-targets",
 }
 
 // allFlags returns the flags of a command line without a command: the shared ones, and those of each command with its name as a

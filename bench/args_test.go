@@ -28,19 +28,14 @@ func TestBothFormsMeanTheSame(t *testing.T) {
 			"compare -per-series 3 -kill-after 0 -clients-for 1s -interval 1m -batch 7 -connections 12 -seed 9 -repeat 0",
 			"-per-series 3 -kill-after 0 -clients-for 1s -interval 1m -batch 7 -connections 12 -seed 9 -repeat 0",
 		},
-		{"variables -interval 1m", "-variables -interval 1m"},
 		{"live -for 1m -clusters 3x3", "-live -live-for 1m -clusters 3x3"},
 		{"rules -groups 5 -group-interval 1s -interval 2s -for 3s", "-rules -rules-groups 5 -rules-interval 1s -interval 2s -rules-for 3s"},
-		{
-			"scrapes -exporters 5 -series 6 -interval 1s -for 2s -prometheus p -targets barograph",
-			"-scrapes -scrapes-targets 5 -scrapes-series 6 -scrapes-interval 1s -scrapes-for 2s -prometheus p -targets barograph",
-		},
 		{
 			"pushes -groups 5 -series 6 -interval 1s -for 2s -reconnect",
 			"-pushes -pushes-groups 5 -pushes-series 6 -pushes-interval 1s -pushes-for 2s -pushes-reconnect",
 		},
-		{"remote-write", "-remote-write=cpu,latency,catch-up"},
-		{"remote-write -parts cpu -for 1s", "-remote-write cpu -remote-write-for 1s"},
+		{"remote-write", "-remote-write=latency,catch-up"},
+		{"remote-write -parts latency -for 1s", "-remote-write latency -remote-write-for 1s"},
 		{"backup", "-backup=cpu,age,transfer"},
 		{"backup -parts age -every 1m", "-backup age -backup-every 1m"},
 		{

@@ -25,7 +25,7 @@ const (
 
 // writeBlocks writes the samples of a plan to dir, as the blocks of a Prometheus. The plan must begin at the start of a block.
 func writeBlocks(ctx context.Context, dir string, p plan) error {
-	f, e := newFleet(p.series, p.seed, same(families())), encoder{plan: p}
+	f, e := newFleet(p.series, p.seed, families()), encoder{plan: p}
 	begin, perBlock := p.end-int64(p.rounds)*p.interval, int(max(blockMillis/p.interval, 1))
 	for first := 0; first < p.rounds; first += perBlock {
 		rounds := min(perBlock, p.rounds-first)

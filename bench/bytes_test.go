@@ -29,7 +29,7 @@ type columns struct {
 }
 
 func fleetColumns(n int) columns {
-	f := newFleet(1000, 1, same(families()))
+	f := newFleet(1000, 1, families())
 	f.series = slices.DeleteFunc(f.series, func(s *source) bool { return s.machine > 0 })
 	c := columns{make([]int64, n), make([]shape, len(f.series)), make([][]float64, len(f.series)), make([]float64, len(f.series))}
 	before := make([]float64, len(f.series))

@@ -35,6 +35,12 @@ var commands = []*command{
 		},
 	},
 	{
+		name: "jobs", summary: "measure writes, scrapes, reads and chores of many kinds, and rank them by their cost beside the better peer",
+		shared: []string{"targets", "baseline", "clusters", "runs", "seed"},
+		own:    (*settings).jobsFlags,
+		run:    (*settings).runJobs,
+	},
+	{
 		name: "kubernetes", summary: "measure the rules and dashboards of a Kubernetes cluster",
 		shared: []string{"targets", "baseline", "clusters", "runs", "span", "seed", "repeat"},
 		own:    (*settings).kubernetesFlags,
@@ -64,13 +70,6 @@ var commands = []*command{
 		},
 	},
 	{
-		name: "variables", summary: "measure the queries for the variables of dashboards, and the queries that use them",
-		shared: []string{"targets", "clusters", "runs", "interval", "batch", "connections", "seed"},
-		run: func(s *settings, ctx context.Context, out io.Writer) error {
-			return s.runVariables(ctx, out, s.clusters, s.runs)
-		},
-	},
-	{
 		name: "live", summary: "measure a million series that arrive in real time, or the CPU, memory and traffic of clusters in zones",
 		shared: []string{"targets", "baseline", "prometheus", "clusters", "runs", "series", "batch", "connections", "seed"},
 		own:    (*settings).liveFlags,
@@ -86,15 +85,6 @@ var commands = []*command{
 		},
 	},
 	{
-		name: "scrapes", summary: "measure scraping on a node beside a Prometheus",
-		shared: []string{"targets", "prometheus", "seed"},
-		own:    (*settings).scrapeFlags,
-		run: func(s *settings, ctx context.Context, out io.Writer) error {
-			s.scrapes.prometheus = s.prometheusPath
-			return s.runScrapes(ctx, out, s.scrapes)
-		},
-	},
-	{
 		name: "pushes", summary: "measure groups that are pushed as to a Pushgateway, beside the same samples by remote write",
 		shared: []string{"batch"},
 		own:    (*settings).pushFlags,
@@ -107,13 +97,12 @@ var commands = []*command{
 		run:    func(s *settings, ctx context.Context, out io.Writer) error { return s.runFlink(ctx, out, s.flink) },
 	},
 	{
-		name: "remote-write", summary: "measure sending by remote write",
-		shared: []string{"baseline", "prometheus", "series", "span", "interval", "batch", "connections", "seed"},
+		name: "remote-write", summary: "measure the latency of sending by remote write, and catching up with a backlog",
+		shared: []string{"series", "span", "interval", "batch", "connections", "seed"},
 		own:    (*settings).remoteWriteFlags,
 		run: func(s *settings, ctx context.Context, out io.Writer) error {
 			s.remoteWrite.series = cmp.Or(s.series, 100_000)
 			s.remoteWrite.backlog = cmp.Or(s.span, time.Hour)
-			s.remoteWrite.prometheus = s.prometheusPath
 			return s.runRemoteWrite(ctx, out, s.remoteWriteParts, s.remoteWrite)
 		},
 	},

@@ -18,6 +18,15 @@
 // scrapes get timestamps of the last minutes. Barograph's memory and log depend on the number of samples, and not on the
 // time between them. "hours" flushes when two of its three hours have arrived.
 //
+// The command "jobs" ranks many jobs by Barograph's CPU time beside the better peer's, on a small and a large input from package
+// pods. Each row of write/ and scrape/ has new servers. The others share theirs, which take turns at each measurement:
+//
+//	half an hour ──► [read/] ──► [chore/restart] ──► flush ──► [flushed/] ──► [variables/] ──► [the other chores]
+//	five minutes ──► flush ──► [deleted/none] ──► delete 1,000 series, one at a time ──► [deleted/1000]
+//
+// The rows of native/ and days/ read stores of their own. Lists and written floats must equal what was sent, and all other answers
+// those of Prometheus, or without it those of the baseline. A wrong answer of Barograph fails the command.
+//
 // The command "kubernetes" runs the queries of package workload on the data of package kube. All targets run side by side, also
 // with -clusters, and get each query in turn:
 //
@@ -103,10 +112,9 @@
 //
 //	history, then scrapes as they are due ──► [idle] rules are loaded ──► [each group evaluated] ──► [measured]
 //
-// In "scrapes", a node and a Prometheus run side by side and scrape exporters with the same metrics. In "pushes", a
-// node receives groups as a Pushgateway does, and another node receives the same samples by remote write:
+// In "pushes", a node receives groups as a Pushgateway does, and another node receives the same samples by remote write:
 //
-//	[each target or group a few times] ──► [measured] ──► check that all samples are stored
+//	[each group a few times] ──► [measured] ──► check that all samples are stored
 //
 // In "flink", Flink's TaskManagers push text and Go agents push protobuf, at fixed times. They give up after ten seconds, and repeat
 // nothing. With -group-size, TaskManagers share groups, and -cpu-limit suspends a target whenever it has used too much CPU time:
@@ -122,9 +130,8 @@
 //
 //	Prometheus blocks ──► [import] ──► seal, restart ──► [first backup] ──► [restore into an empty node]
 //
-// The command "remote-write" measures one node that sends its samples to a receiver which only counts them. "cpu" runs it
-// beside Prometheus, both with and without a destination, and "latency" follows each sample from its acknowledgement to the
-// receiver. "catch-up" builds a backlog:
+// The command "remote-write" measures one node that sends its samples to a receiver which only counts them. "latency" follows each
+// sample from its acknowledgement to the receiver. "catch-up" builds a backlog:
 //
 //	the receiver is down ──► [an hour of samples is written] ──► the receiver is back ──► [until it has all samples]
 //

@@ -15,11 +15,11 @@ type settings struct {
 	runs, series, perSeries                  int
 	span, killAfter, clientsFor              time.Duration
 
+	jobs             jobsOptions
 	services         servicesOptions
 	slos             sloOptions
 	live             liveRun
 	rules            ruleRun
-	scrapes          scrapeRun
 	pushes           pushRun
 	flink            flinkRun
 	remoteWrite      remoteWriteRun
@@ -47,7 +47,7 @@ func (s *settings) sharedFlags(fs *flag.FlagSet) {
 	fs.StringVar(&s.baselinePath, "baseline", "", "path of another barograph binary to compare with")
 	fs.StringVar(&s.prometheusPath, "prometheus", "", "path of the Prometheus that scrapes; default one that is built from the module that Barograph uses, without service discovery")
 	fs.StringVar(&s.targetList, "targets", "barograph,prometheus,victoria-metrics", "servers to measure; prometheus and victoria-metrics are looked up in PATH")
-	fs.StringVar(&s.scenarioList, "scenarios", "steady,million,backfill,day,labels,restart", "scenarios to run, of which -clusters uses the first; there is also hours, which takes half an hour")
+	fs.StringVar(&s.scenarioList, "scenarios", "steady,million,backfill,day,restart", "scenarios to run, of which -clusters uses the first; there is also hours, which takes half an hour")
 	fs.Func("clusters", "clusters of Barograph to measure: `NODESxREPLICAS,...`; with 0 replicas the nodes are of no cluster", s.setClusters)
 	fs.BoolVar(&s.spread, "measure", false, "with -clusters, also measure queries with push-down and without, and how shards move to a node that joins")
 	fs.IntVar(&s.runs, "runs", 1, "how many times to run the whole measurement")
@@ -69,6 +69,14 @@ func (s *settings) setClusters(list string) (err error) {
 		s.clusters, err = layouts(list)
 	}
 	return err
+}
+
+func (s *settings) jobsFlags(fs *flag.FlagSet) {
+	fs.StringVar(&s.jobs.rows, "rows", "", "regular expression for the rows to run, such as 'scrape/.*/large'")
+	fs.StringVar(&s.jobs.shapeText, "shape", "kube", "kube, wordy, flat or random, with any overrides of namespaces, extra, length, names, churn and noise, as in kube,churn=0.5")
+	fs.IntVar(&s.jobs.repeat, "repeat", 3, "measurements of each row in a run; the servers take turns")
+	fs.IntVar(&s.jobs.pace, "pace", 1, "factor for the scrape intervals, which a busy machine may not keep")
+	fs.StringVar(&s.jobs.profiles, "profiles", "", "directory for CPU and heap profiles of Barograph in each row; profiling adds to its figures")
 }
 
 func (s *settings) kubernetesFlags(fs *flag.FlagSet) {
@@ -107,13 +115,6 @@ func (s *settings) ruleFlags(fs *flag.FlagSet) {
 	fs.BoolVar(&s.rules.canary, "canary", false, "afterwards, time an alert through a storm, a change of all groups, heavy queries and a killed leader")
 }
 
-func (s *settings) scrapeFlags(fs *flag.FlagSet) {
-	fs.IntVar(&s.scrapes.targets, "exporters", 300, "exporters that are scraped")
-	fs.IntVar(&s.scrapes.series, "series", perMachine, "series of each exporter")
-	fs.DurationVar(&s.scrapes.interval, "interval", 5*time.Second, "time between scrapes of an exporter")
-	fs.DurationVar(&s.scrapes.span, "for", time.Minute, "time that scraping is measured")
-}
-
 func (s *settings) pushFlags(fs *flag.FlagSet) {
 	fs.IntVar(&s.pushes.groups, "groups", 10_000, "groups that are pushed")
 	fs.IntVar(&s.pushes.series, "series", 100, "series of each group, an even number")
@@ -123,8 +124,8 @@ func (s *settings) pushFlags(fs *flag.FlagSet) {
 }
 
 func (s *settings) remoteWriteFlags(fs *flag.FlagSet) {
-	fs.StringVar(&s.remoteWriteParts, "parts", "cpu,latency,catch-up", "what to measure: a list of cpu, latency and catch-up")
-	fs.DurationVar(&s.remoteWrite.span, "for", 2*time.Minute, "time that the CPU usage and the latency of sending are measured")
+	fs.StringVar(&s.remoteWriteParts, "parts", "latency,catch-up", "what to measure: a list of latency and catch-up")
+	fs.DurationVar(&s.remoteWrite.span, "for", 2*time.Minute, "time that the latency of sending is measured")
 }
 
 func (s *settings) backupFlags(fs *flag.FlagSet) {

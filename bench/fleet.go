@@ -10,7 +10,7 @@ import (
 // A fleet is a number of machines with the series of a node_exporter. Each series has its own random increments, so
 // that no series is a shifted copy of another.
 type fleet struct {
-	families func(machine int) []family
+	families []family
 	series   []*source // of all machines, machine by machine
 	rng      *rand.Rand
 }
@@ -114,32 +114,8 @@ func families() []family {
 	return fs
 }
 
-// memory returns six of the metrics, for panels that query six metrics.
-func memory() []family {
-	var fs []family
-	for _, m := range []string{"MemFree", "MemAvailable", "Cached", "Buffers", "Active", "Inactive"} {
-		fs = append(fs, family{"node_memory_" + m + "_bytes", gaugeBytes, "", nil, "", nil})
-	}
-	return fs
-}
-
-// numServices is the number of services of which each machine runs one.
-const numServices = 25
-
-// serviceOf returns the metrics of a machine that runs a service: 28 of the service, and six that all machines have.
-func serviceOf(machine int) []family {
-	fs := memory()
-	for i := range 28 {
-		fs = append(fs, family{fmt.Sprintf("service%d_operation%d_total", machine%numServices, i), counter, "", nil, "", nil})
-	}
-	return fs
-}
-
-// same returns the metrics of a fleet whose machines all have the same.
-func same(of []family) func(machine int) []family { return func(int) []family { return of } }
-
 // newFleet adds machines until there are n series.
-func newFleet(n int, seed uint64, of func(machine int) []family) *fleet {
+func newFleet(n int, seed uint64, of []family) *fleet {
 	f := &fleet{families: of, rng: rand.New(rand.NewPCG(seed, 0x5eed))}
 	for m := 0; len(f.series) < n; m++ {
 		f.addMachine(m, n)
@@ -149,7 +125,7 @@ func newFleet(n int, seed uint64, of func(machine int) []family) *fleet {
 
 func (f *fleet) addMachine(m, n int) {
 	instance := instanceOf(m)
-	for _, fam := range f.families(m) {
+	for _, fam := range f.families {
 		for _, v := range orNone(fam.values) {
 			var below *source
 			for _, w := range orNone(fam.vals2) {

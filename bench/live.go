@@ -44,6 +44,24 @@ type liveResult struct {
 	missing int64
 }
 
+// contestant is a server or a cluster.
+type contestant struct {
+	name   string
+	target target
+	layout layout
+}
+
+// contestants returns the targets, and clusters of the first target.
+func (c *config) contestants(ctx context.Context, clusters []layout) (all []contestant) {
+	for _, t := range c.targets {
+		all = append(all, contestant{t.name + " " + version(ctx, t), t, standalone})
+	}
+	for _, l := range clusters {
+		all = append(all, contestant{l.String(), c.targets[0], l})
+	}
+	return all
+}
+
 // runLive sends the samples of many series in real time to one target or cluster after another.
 func (c *config) runLive(ctx context.Context, out io.Writer, clusters []layout, r liveRun, runs int) error {
 	for range runs {
@@ -83,22 +101,18 @@ func (c *config) measureLive(ctx context.Context, t contestant, r liveRun) (*liv
 		return nil, fmt.Errorf("encode requests: %w", err)
 	}
 	defer rec.file.Close()
-	nodes, err := t.start(ctx, dir)
+	m, err := startCluster(ctx, t.target, t.layout, dir)
 	if err != nil {
 		return nil, err
 	}
-	defer func() {
-		for _, s := range nodes {
-			s.stop()
-		}
-	}()
+	defer m.stop()
 	progress("%s: load for %s", t.name, liveSettle+r.span)
-	res, err := loadLive(ctx, nodes, rec)
+	res, err := loadLive(ctx, m.nodes, rec)
 	if err != nil {
 		return nil, err
 	}
 	res.name = t.name
-	res.missing, err = missing(ctx, nodes[:1], rec, rec.perSer)
+	res.missing, err = missing(ctx, m.nodes[:1], rec, rec.perSer)
 	return res, err
 }
 

@@ -202,13 +202,9 @@ func (r *liveKubernetes) watch(ctx context.Context, span time.Duration) error {
 }
 
 func (d *deployment) pollMemory() error {
-	bytes := 0.0
-	for _, s := range d.processes {
-		kib, err := procField(fmt.Sprintf("/proc/%d/status", s.cmd.Process.Pid), "RssAnon:")
-		if err != nil {
-			return fmt.Errorf("read the memory of %s, which may have exited: %w", d, err)
-		}
-		bytes += float64(kib << 10)
+	bytes, err := (&queryMeter{nodes: d.processes}).anonymousMemory()
+	if err != nil {
+		return fmt.Errorf("read the memory of %s, which may have exited: %w", d, err)
 	}
 	d.costs.anonymous = append(d.costs.anonymous, bytes)
 	d.costs.peakAnonymous = max(d.costs.peakAnonymous, bytes)

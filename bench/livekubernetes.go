@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http/httptest"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -135,6 +136,31 @@ func (r *liveKubernetes) underLoad(ctx context.Context, dir string, measure func
 		return context.Cause(ctx)
 	}
 	return err
+}
+
+// newPrometheus returns the path and the name of a Prometheus: the given one, or the version whose packages Barograph
+// uses, built without service discovery.
+func (c *config) newPrometheus(ctx context.Context, path string) (binary, name string, err error) {
+	if path != "" {
+		return path, path, nil
+	}
+	const module = "github.com/prometheus/prometheus"
+	v, err := exec.CommandContext(ctx, "go", "list", "-m", "-f", "{{.Version}}", module).Output()
+	if err != nil {
+		return "", "", fmt.Errorf("find the version of %s: %w", module, err)
+	}
+	version := strings.TrimSpace(string(v))
+	progress("build prometheus %s", version)
+	install := exec.CommandContext(ctx, "go", "install", "-tags", "remove_all_sd", module+"/cmd/prometheus@"+version)
+	dir, err := filepath.Abs(c.dir)
+	if err != nil {
+		return "", "", err
+	}
+	install.Env = append(os.Environ(), "GOBIN="+dir)
+	if text, err := install.CombinedOutput(); err != nil {
+		return "", "", fmt.Errorf("%w: %.500s", err, text)
+	}
+	return filepath.Join(dir, "prometheus"), "prometheus " + strings.TrimPrefix(version, "v"), nil
 }
 
 // prometheusAgent returns a Prometheus that only scrapes and sends.

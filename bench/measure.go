@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -36,7 +35,6 @@ type result struct {
 	onDisk          int64
 	missing         int64           // acknowledged samples that can't be read
 	queries         []time.Duration // CPU time of each query, the mean over its repeats
-	lookups         []timed         // of label values
 	answers         []queryResult
 	perSecond       float64 // queries per second, of all clients
 	failures        []string
@@ -85,8 +83,8 @@ func (c *config) encode(s *scenario) (*recording, error) {
 
 // plan returns the scenario's plan with the settings for all scenarios.
 func (c *config) plan(s *scenario) plan {
-	p, interval := s.plan, cmp.Or(s.interval, c.interval)
-	p.interval, p.rounds = interval.Milliseconds(), int(s.span/interval)
+	p := s.plan
+	p.interval, p.rounds = c.interval.Milliseconds(), int(s.span/c.interval)
 	if s.recent {
 		p.interval = recent.Milliseconds() / int64(p.rounds)
 	}
@@ -128,9 +126,6 @@ func progress(format string, args ...any) {
 
 // measureLoad loads a server, measures the size of its data, and queries it.
 func (c *config) measureLoad(ctx context.Context, sc *scenario, t target, rec *recording, r *result) error {
-	if sc.labels {
-		return c.measureLabels(ctx, t, rec, r)
-	}
 	dir, err := c.fresh(t.name)
 	if err != nil {
 		return err

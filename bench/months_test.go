@@ -52,7 +52,7 @@ func BenchmarkMonths(b *testing.B) {
 // importMonth writes a sealed part for each day.
 func importMonth(b *testing.B, db *storage.DB, begin, end time.Time) {
 	const interval, slot = 15_000, 480
-	f := newFleet(1000, 1, same(families()))
+	f := newFleet(1000, 1, families())
 	f.series = slices.DeleteFunc(f.series, func(s *source) bool { return s.machine > 0 })
 	all := make([]chunk.Series, len(f.series))
 	for i, s := range f.series {

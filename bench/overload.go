@@ -6,6 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
@@ -34,10 +37,22 @@ const (
 	overloadTargets, overloadSeries, overloadInterval = 12, 50, 2 * time.Second
 )
 
-// overloadConfig continues the scrape job. Without an instance label, each node would scrape all targets, as its own localhost.
-const overloadConfig = `  relabel_configs: [{source_labels: [__address__], target_label: instance}]
+// overloadConfig takes the interval and the targets. Without an instance label, each node would scrape all targets, as its own
+// localhost.
+const overloadConfig = `global: {scrape_interval: %s}
+scrape_configs:
+- job_name: node
+  static_configs: [{targets: [%s]}]
+  relabel_configs: [{source_labels: [__address__], target_label: instance}]
 rule_files: [rules.yml]
 `
+
+func exposeOverloadSeries(w http.ResponseWriter, _ *http.Request) {
+	w.Header().Set("Content-Type", "text/plain; version=0.0.4")
+	for i := range overloadSeries {
+		fmt.Fprintf(w, "node_gauge%d %d\n", i, rand.IntN(1000))
+	}
+}
 
 // calmSenders are numbers of senders that keep a cluster busy without overloading it.
 var calmSenders = []int{16, 64}
@@ -145,21 +160,22 @@ type overloaded struct {
 }
 
 // withOverloaded starts a cluster, creates the series of its senders, and calls f.
-func (c *config) withOverloaded(ctx context.Context, r overloadRun, t target, nodes int, f func(*overloaded) error) (err error) {
+func (c *config) withOverloaded(ctx context.Context, r overloadRun, t target, nodes int, f func(*overloaded) error) error {
 	dir, err := c.fresh("overload")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	targets, err := newExporters(overloadTargets, overloadSeries, c.seed)
-	if err != nil {
-		return err
+	var targets []string
+	for range overloadTargets {
+		exporter := httptest.NewServer(http.HandlerFunc(exposeOverloadSeries))
+		defer exporter.Close()
+		targets = append(targets, exporter.Listener.Addr().String())
 	}
-	defer func() { err = errors.Join(err, targets.stop()) }()
 	rules := fmt.Appendf(nil, "groups: [{name: g, interval: %s, rules: [{record: 'job:up:sum', expr: 'sum by (job) (up)'}]}]\n", overloadInterval)
 	if err := errors.Join(
 		os.WriteFile(filepath.Join(dir, "rules.yml"), rules, 0o644),
-		os.WriteFile(filepath.Join(dir, scaleConfigFile), []byte(targets.config(overloadInterval)+overloadConfig), 0o644),
+		os.WriteFile(filepath.Join(dir, scaleConfigFile), fmt.Appendf(nil, overloadConfig, overloadInterval, strings.Join(targets, ", ")), 0o644),
 	); err != nil {
 		return err
 	}

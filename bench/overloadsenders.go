@@ -101,7 +101,7 @@ func newSenders(nodes []*server, shards, batch int, seed uint64) *senders {
 	}
 	perShard := max(batch/samplesPerSeries, 1)
 	s.batch = int64(perShard * samplesPerSeries)
-	all := newFleet(shards*perShard, seed, same(families())).series
+	all := newFleet(shards*perShard, seed, families()).series
 	for i := range shards {
 		// An older backlog would be stored in another way whenever it falls into a two-hour slot that has been closed.
 		q := &queueShard{node: i, next: time.Now().Add(-5 * time.Minute).UnixMilli(), step: 10}

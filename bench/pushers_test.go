@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"testing"
 
 	"github.com/klauspost/compress/snappy"
@@ -33,30 +32,6 @@ func parsed(t *testing.T, text []byte) map[string]float64 {
 			require.NotContains(t, values, ls.String())
 			values[ls.String()] = v
 		}
-	}
-}
-
-func TestExportersExposeWhatIsAsked(t *testing.T) {
-	for _, samples := range []int{perMachine, 3 * perMachine} {
-		all, err := newExporters(2, samples, 1)
-		require.NoError(t, err)
-		transport := &http.Transport{}
-		before := map[string]float64{}
-		for range 2 {
-			resp, err := (&http.Client{Transport: transport}).Get("http://" + all.addrs[1] + "/metrics")
-			require.NoError(t, err)
-			text, err := io.ReadAll(resp.Body)
-			resp.Body.Close()
-			require.NoError(t, err)
-			values := parsed(t, text)
-			require.Len(t, values, samples)
-			require.NotEqual(t, before, values)
-			before = values
-		}
-		require.Equal(t, 2*samples, all.samples)
-		require.Equal(t, int64(2), all.scrapes.Load())
-		transport.CloseIdleConnections()
-		require.NoError(t, all.stop())
 	}
 }
 

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -10,7 +11,6 @@ import (
 	"net/url"
 	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -24,6 +24,8 @@ type queryMeter struct {
 	idleCores float64 // that the nodes use without queries
 	// drawsAnew asks the server not to take a graph from its result cache.
 	drawsAnew bool
+	// exitedCPU is the CPU time of the processes that restart has replaced.
+	exitedCPU time.Duration
 }
 
 // cpu returns the CPU time of all nodes so far. Unlike the ticks in /proc, their CPU clocks are precise enough for one query.
@@ -37,7 +39,22 @@ func (m *queryMeter) cpu() (total time.Duration, err error) {
 		}
 		total += time.Duration(now.Nano())
 	}
-	return total, nil
+	return total + m.exitedCPU, nil
+}
+
+// restart stops and starts one node after another.
+func (m *queryMeter) restart(ctx context.Context) error {
+	for i, s := range m.nodes {
+		s.stop()
+		m.exitedCPU += s.cmd.ProcessState.UserTime() + s.cmd.ProcessState.SystemTime()
+
+		next, err := start(ctx, s.target, s.dir)
+		if err != nil {
+			return err
+		}
+		m.nodes[i] = next
+	}
+	return nil
 }
 
 // settle waits for background work to end, and measures what the idle nodes use.
@@ -80,6 +97,18 @@ func (m *queryMeter) peakMemory() (bytes int64, err error) {
 	return bytes, nil
 }
 
+// anonymousMemory returns the bytes that are resident in the nodes now, without those of files.
+func (m *queryMeter) anonymousMemory() (bytes float64, _ error) {
+	for _, s := range m.nodes {
+		kib, err := procField(fmt.Sprintf("/proc/%d/status", s.cmd.Process.Pid), "RssAnon:")
+		if err != nil {
+			return 0, err
+		}
+		bytes += float64(kib << 10)
+	}
+	return bytes, nil
+}
+
 // resetPeakMemory lowers the peak to the memory that is resident now.
 func (m *queryMeter) resetPeakMemory() error {
 	const resetPeak = "5" // See proc_pid_clear_refs(5).
@@ -93,6 +122,49 @@ func (m *queryMeter) resetPeakMemory() error {
 
 // errQueryFailed means that a server has answered a query with an error.
 var errQueryFailed = errors.New("query failed")
+
+const formType = "application/x-www-form-urlencoded"
+
+// apiRequest is a prepared request. One with a body is a POST.
+type apiRequest struct {
+	path, contentType, encoding string
+	body                        []byte
+	acceptsGzip, isUncached     bool
+}
+
+// send returns the body of a successful response, decompressed.
+func (s *server) send(ctx context.Context, r apiRequest) ([]byte, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+s.addr+r.path, bytes.NewReader(r.body))
+	if err != nil {
+		return nil, err
+	}
+	req.Header["Idempotency-Key"] = nil // Lets the client retry if the server has just closed an idle connection.
+	if r.body != nil {
+		req.Method = http.MethodPost
+		req.Header.Set("Content-Type", r.contentType)
+	}
+	if r.encoding != "" {
+		req.Header.Set("Content-Encoding", r.encoding)
+	}
+	if !r.acceptsGzip { // Otherwise the client asks for gzip by itself.
+		req.Header.Set("Accept-Encoding", "identity")
+	}
+	if r.isUncached {
+		req.Header.Set("Cache-Control", "no-store")
+	}
+
+	resp, err := client.Do(req)
+	if err != nil {
+		return nil, err
+	}
+	defer resp.Body.Close()
+
+	body, err := io.ReadAll(resp.Body)
+	if err == nil && resp.StatusCode/100 != 2 {
+		err = fmt.Errorf("%w: status %d: %.300s", errQueryFailed, resp.StatusCode, body)
+	}
+	return body, err
+}
 
 // send runs a query that ends at a time, and returns the body of the response.
 func (m *queryMeter) send(ctx context.Context, q workload.Query, end time.Time) ([]byte, error) {
@@ -109,32 +181,7 @@ func (m *queryMeter) send(ctx context.Context, q workload.Query, end time.Time) 
 		form.Set("nocache", "1") // for VictoriaMetrics
 	}
 
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+s.addr+path, strings.NewReader(form.Encode()))
-	if err != nil {
-		return nil, err
-	}
-	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-	if isUncached {
-		req.Header.Set("Cache-Control", "no-store")
-	}
-	return sendQuery(req)
-}
-
-// sendQuery returns the body of the response.
-func sendQuery(req *http.Request) ([]byte, error) {
-	req.Header.Set("Accept-Encoding", "identity") // Compression is no part of evaluating a query.
-	req.Header["Idempotency-Key"] = nil           // Lets the client retry if the server has just closed an idle connection.
-	resp, err := client.Do(req)
-	if err != nil {
-		return nil, err
-	}
-	defer resp.Body.Close()
-
-	body, err := io.ReadAll(resp.Body)
-	if err == nil && resp.StatusCode != http.StatusOK {
-		err = fmt.Errorf("%w: status %d: %.300s", errQueryFailed, resp.StatusCode, body)
-	}
-	return body, err
+	return s.send(ctx, apiRequest{path: path, contentType: formType, body: []byte(form.Encode()), isUncached: isUncached})
 }
 
 // answer runs a query and decodes its result.
@@ -148,12 +195,20 @@ func (m *queryMeter) answer(ctx context.Context, q workload.Query, end time.Time
 
 // cost runs a query, and returns the CPU time that the nodes used beyond their idle rate.
 func (m *queryMeter) cost(ctx context.Context, q workload.Query, end time.Time) (time.Duration, error) {
+	return m.costOf(func() error {
+		_, err := m.send(ctx, q, end)
+		return err
+	})
+}
+
+// costOf returns the CPU time that the nodes use during some work, beyond their idle rate.
+func (m *queryMeter) costOf(work func() error) (time.Duration, error) {
 	begin := time.Now()
 	before, err := m.cpu()
 	if err != nil {
 		return 0, err
 	}
-	if _, err := m.send(ctx, q, end); err != nil {
+	if err := work(); err != nil {
 		return 0, err
 	}
 

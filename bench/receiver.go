@@ -13,7 +13,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// receiver accepts remote write 1.0, and only counts the samples.
+// receiver accepts remote write 1.0, and counts the samples.
 type receiver struct {
 	url     string
 	samples atomic.Int64
@@ -22,6 +22,8 @@ type receiver struct {
 	serving sync.WaitGroup
 	// observe is called with the timestamp of each sample, unless it is nil.
 	observe func(t int64)
+	// requests gets each decompressed request, unless it is nil. It must be set before a server sends, and have room for all.
+	requests chan []byte
 }
 
 func newReceiver(observe func(t int64)) (*receiver, error) {
@@ -62,6 +64,10 @@ func (r *receiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 // count counts the samples of a prometheus.WriteRequest.
 func (r *receiver) count(request []byte) error {
 	const timeSeriesField, sampleField, timestampField = 1, 2, 2
+	if r.requests != nil {
+		r.requests <- request
+	}
+
 	samples := int64(0)
 	err := eachField(request, timeSeriesField, func(ts []byte) error {
 		return eachField(ts, sampleField, func(sample []byte) error {

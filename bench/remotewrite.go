@@ -11,16 +11,13 @@ import (
 	"time"
 
 	"github.com/klauspost/compress/s2"
-	"golang.org/x/sync/errgroup"
 )
 
 // remoteWriteRun has the settings of "bench remote-write".
 type remoteWriteRun struct {
 	series  int
-	span    time.Duration // how long the CPU time and the latency are measured
+	span    time.Duration // how long the latency is measured
 	backlog time.Duration // the time range of the samples with which a node catches up
-	// prometheus is the path of the Prometheus to compare with. If it is empty, bench builds one.
-	prometheus string
 }
 
 // deliveryTimeout is how long a receiver may go without new samples while some are missing.
@@ -29,43 +26,9 @@ const deliveryTimeout = 2 * time.Minute
 // runRemoteWrite runs the measurements in a comma-separated list.
 func (c *config) runRemoteWrite(ctx context.Context, out io.Writer, list string, r remoteWriteRun) error {
 	all := map[string]func(context.Context, io.Writer, remoteWriteRun) error{
-		"cpu": c.measureSendingCPU, "latency": c.measureSendingLatency, "catch-up": c.measureCatchUp,
+		"latency": c.measureSendingLatency, "catch-up": c.measureCatchUp,
 	}
-	return measurements[remoteWriteRun]{choices: "cpu, latency or catch-up", byName: all}.run(ctx, out, c.targets[0], list, r)
-}
-
-// measureSendingCPU runs servers side by side that scrape the same metrics, each with and without a destination.
-func (c *config) measureSendingCPU(ctx context.Context, out io.Writer, r remoteWriteRun) error {
-	binary, name, err := c.newPrometheus(ctx, r.prometheus)
-	if err != nil {
-		return err
-	}
-	prometheus := target{name: "prometheus", binary: binary, ready: "/-/ready"}
-	scrapes := scrapeRun{targets: max(r.series/perMachine, 1), series: perMachine, interval: c.interval, span: r.span}
-	var results []*taken
-	g, ctx := errgroup.WithContext(ctx)
-	run := func(t target, name string, sends bool) {
-		res := &taken{name: name}
-		results = append(results, res)
-		g.Go(func() error {
-			if err := c.measureScrapes(ctx, t, scrapes, sends, res); err != nil {
-				return fmt.Errorf("%s: %w", name, err)
-			}
-			return nil
-		})
-	}
-	for _, t := range c.baseline {
-		run(t, baselineName, false)
-	}
-	run(c.targets[0], "barograph", false)
-	run(c.targets[0], "barograph with remote_write", true)
-	run(prometheus, name, false)
-	run(prometheus, name+" with remote_write", true)
-	if err := g.Wait(); err != nil {
-		return err
-	}
-	fmt.Fprintf(out, "\n%d targets of %d series, scraped every %s; measured for %s after %d scrapes of each.\n\n", scrapes.targets, scrapes.series, c.interval, r.span, warm)
-	return printTaken(out, results, scrapes.targets*scrapes.series)
+	return measurements[remoteWriteRun]{choices: "latency or catch-up", byName: all}.run(ctx, out, c.targets[0], list, r)
 }
 
 // startSender starts Barograph on a new directory, without self-scraping. It sends to the receiver unless that is nil, and
@@ -147,7 +110,7 @@ func (c *config) measureSendingLatency(ctx context.Context, out io.Writer, r rem
 // writeLive spreads the requests of each round evenly over the interval. It returns when each request was acknowledged, by
 // the timestamp of its samples.
 func (c *config) writeLive(ctx context.Context, s *server, r remoteWriteRun) (acked map[int64]time.Time, samples int64, err error) {
-	f := newFleet(r.series, c.seed, same(families()))
+	f := newFleet(r.series, c.seed, families())
 	batches := slices.Collect(slices.Chunk(f.series, c.batch))
 	step := max(c.interval/time.Duration(len(batches)), time.Millisecond)
 	e := &encoder{rec: &recording{perSer: map[string]int64{}}}

@@ -43,9 +43,6 @@ var lines = []line{
 		value: (*result).queryMean, must: 0.35, ratio: (*outcome).queryRatio,
 	},
 	{scenario: "day", what: "queries of 4 clients", unit: "/s", value: func(r *result) float64 { return r.perSecond }, more: true, must: 2},
-	{scenario: "labels", what: valueLookups[0].what + ", server CPU", unit: "ms", value: lookupMillis(0), must: 1},
-	{scenario: "labels", what: valueLookups[1].what + ", server CPU", unit: "ms", value: lookupMillis(1), must: 0.6},
-	{scenario: "labels", what: valueLookups[2].what + ", server CPU", unit: "ms", value: lookupMillis(2), must: 1},
 	{scenario: "restart", what: "first answer after kill -9", unit: "s", value: (*result).restartSeconds, must: 0.5, absolute: true},
 	{scenario: "restart", what: "acknowledged samples lost by it", value: (*result).lostSamples, absolute: true},
 	{scenario: "hours", what: "ingest, server CPU", unit: "ns/sample", value: (*result).cpuPerSample, must: 0.22},
@@ -64,11 +61,11 @@ func (r *result) queryMean() float64 {
 	if len(r.queries) == 0 {
 		return 0
 	}
-	sum := 0.0
+	var millis []float64
 	for i := range r.queries {
-		sum += math.Log(r.queryMillis(i))
+		millis = append(millis, r.queryMillis(i))
 	}
-	return math.Exp(sum / float64(len(r.queries)))
+	return geometricMean(millis)
 }
 
 func (r *result) queryMillis(i int) float64 { return max(r.queries[i].Seconds()*1000, leastMillis) }
@@ -91,12 +88,14 @@ func (o *outcome) queryRatios() []float64 {
 }
 
 // queryRatio returns the geometric mean of queryRatios, or NaN if there are none.
-func (o *outcome) queryRatio() float64 {
-	sum, ratios := 0.0, o.queryRatios()
-	for _, r := range ratios {
-		sum += math.Log(r)
+func (o *outcome) queryRatio() float64 { return geometricMean(o.queryRatios()) }
+
+func geometricMean(values []float64) float64 {
+	sum := 0.0
+	for _, v := range values {
+		sum += math.Log(v)
 	}
-	return math.Exp(sum / float64(len(ratios)))
+	return math.Exp(sum / float64(len(values)))
 }
 
 // leastMillis is the minimum that a query counts with, since the kernel's ticks of 10 ms can't measure less.
@@ -234,7 +233,6 @@ func (c *config) reportRun(out io.Writer, outcomes []*outcome, rows []row) {
 	for _, o := range outcomes {
 		o.reportQueries(out)
 		o.reportAnswers(out)
-		o.reportLookups(out)
 		for _, r := range o.results {
 			if r.atRisk > 0 {
 				fmt.Fprintf(out, "%s: %s had acknowledged %d samples when it was killed.\n", o.scenario.name, r.target, r.atRisk)

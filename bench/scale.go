@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -260,12 +259,9 @@ func (r *scaleRun) measureCPU(
 }
 
 func (s *server) saveProfile(ctx context.Context, span time.Duration, path string) error {
-	code, body, err := get(ctx, fmt.Sprintf("http://%s/debug/pprof/profile?seconds=%d", s.addr, max(1, int(span.Seconds()))))
+	body, err := s.send(ctx, apiRequest{path: fmt.Sprint("/debug/pprof/profile?seconds=", max(1, int(span.Seconds())))})
 	if err != nil {
 		return err
-	}
-	if code != http.StatusOK {
-		return fmt.Errorf("CPU profile: status %d: %.200s", code, body)
 	}
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
@@ -278,7 +274,7 @@ var heapAlloc = regexp.MustCompile(`(?m)^# HeapAlloc = (\d+)$`)
 // heapOf returns the mean live heap of the nodes in bytes, and the mean number of series in their heads.
 func heapOf(ctx context.Context, nodes []*server) (heap, series float64, err error) {
 	for _, s := range nodes {
-		if err := call(ctx, s, "/debug/pprof/heap?gc=1"); err != nil { // It takes two collections to empty a sync.Pool.
+		if _, err := s.send(ctx, apiRequest{path: "/debug/pprof/heap?gc=1"}); err != nil { // It takes two collections to empty a sync.Pool.
 			return 0, 0, err
 		}
 		_, body, err := get(ctx, "http://"+s.addr+"/debug/pprof/heap?gc=1&debug=1")

@@ -13,22 +13,16 @@ type scenario struct {
 	name string
 	plan plan
 	span time.Duration
-	// interval is the scrape interval, instead of the one for all scenarios.
-	interval time.Duration
 
 	// day puts the samples into the last whole day (UTC). The day is sealed before its size is measured.
 	day bool
 	// cut puts the end of a two-hour slot between the samples, at any time of day.
 	cut bool
-	// rested puts the samples into two-hour slots that have ended. So no slot also has the server's own metrics.
-	rested bool
 	// recent puts the samples into the last minutes, whatever they span. So Barograph does not flush them by itself, as it
 	// would with hours of samples that arrive at once, and has as much in memory as with samples that arrive in real time.
 	recent bool
 	// flushAfter is the part of the span after which the samples so far are flushed; 0: no such flush.
 	flushAfter time.Duration
-	// labels measures look-ups of label values in place of ingest.
-	labels bool
 	// windows are the time ranges of each query.
 	windows []window
 	// clients is the time for which clients send queries side by side; 0: none do.
@@ -67,11 +61,6 @@ var scenarios = []scenario{
 		name: "day", span: 24 * time.Hour, plan: plan{series: 10_000, perSeries: 40, churn: 1000}, day: true,
 		windows: []window{{time.Hour, 15 * time.Second}, {6 * time.Hour, time.Minute}, {24 * time.Hour, 5 * time.Minute}},
 		clients: 10 * time.Second,
-	},
-	{
-		// variables of dashboards, where services have many metrics
-		name: "labels", span: 30 * time.Hour, interval: 5 * time.Minute, labels: true,
-		plan: plan{series: 25_000, perSeries: 12, churn: 24, services: true},
 	},
 	{
 		// a full log at the time of a crash
@@ -145,8 +134,6 @@ func (s *scenario) end(now time.Time) int64 {
 	switch {
 	case s.day:
 		return now.UTC().Truncate(24*time.Hour).UnixMilli() - 1
-	case s.rested:
-		return now.Truncate(slot).UnixMilli() - 1
 	case s.cut:
 		return now.Add(-grace).Truncate(slot).Add(grace).UnixMilli()
 	}

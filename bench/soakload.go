@@ -54,7 +54,7 @@ const (
 func (c *config) newScattered(series int, begin, interval int64) *scattered {
 	g := &scattered{
 		series: series, batch: c.batch, interval: interval, begin: begin,
-		model: newFleet(0, c.seed, same(families())), offsets: make([]int32, series),
+		model: newFleet(0, c.seed, families()), offsets: make([]int32, series),
 	}
 	for m := range modelMachines {
 		g.model.addMachine(m, math.MaxInt)

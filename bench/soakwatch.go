@@ -179,7 +179,7 @@ func (s *server) peaks(ctx context.Context) (peaks, error) {
 // collections runs a garbage collection, and returns the size of the heap at the end of each one so far. The heap is
 // never larger than at those times, so that no peak is missed.
 func (s *server) collections(ctx context.Context) ([]int64, error) {
-	if err := call(ctx, s, "/debug/pprof/heap?gc=1"); err != nil {
+	if _, err := s.send(ctx, apiRequest{path: "/debug/pprof/heap?gc=1"}); err != nil {
 		return nil, err
 	}
 	log, err := os.ReadFile(s.log.Name())

@@ -38,7 +38,7 @@ type steadyLoad struct {
 }
 
 func newSteadyLoad(nodes []*server, series, batch int, seed uint64) *steadyLoad {
-	f := newFleet(series, seed, same(families()))
+	f := newFleet(series, seed, families())
 	return &steadyLoad{nodes: nodes, fleet: f, batches: slices.Collect(slices.Chunk(f.series, batch)), rng: rand.New(rand.NewPCG(seed, 0))}
 }
 

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -139,17 +140,30 @@ func (s *server) idle(ctx context.Context) error {
 	return nil
 }
 
-func get(ctx context.Context, url string) (int, []byte, error) {
-	return do(ctx, http.MethodGet, url, nil)
+// quiet waits until the server has processed its load. It returns when the server has used less than a fiftieth of a
+// CPU for some seconds.
+func (s *server) quiet(ctx context.Context) error {
+	const watched = 3 * time.Second
+	last, err := s.usage()
+	for range 60 {
+		if err != nil {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(watched):
+		}
+		before := last
+		if last, err = s.usage(); err == nil && last.cpu-before.cpu < watched/50 {
+			return nil
+		}
+	}
+	return errors.New("it does not come to rest")
 }
 
-// call sends a request to the server and ignores the answer's body.
-func call(ctx context.Context, s *server, path string) error {
-	code, _, err := get(ctx, "http://"+s.addr+path)
-	if err == nil && code != http.StatusOK {
-		err = fmt.Errorf("%s: status %d", path, code)
-	}
-	return err
+func get(ctx context.Context, url string) (int, []byte, error) {
+	return do(ctx, http.MethodGet, url, nil)
 }
 
 func post(ctx context.Context, url string) error {

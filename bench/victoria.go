@@ -24,6 +24,11 @@ func forceFlush(ctx context.Context, s *server) error {
 	return post(ctx, "http://"+s.addr+"/internal/force_flush")
 }
 
+// forceMerge makes VictoriaMetrics begin to merge all its parts.
+func forceMerge(ctx context.Context, s *server) error {
+	return post(ctx, "http://"+s.addr+"/internal/force_merge")
+}
+
 // flushVictoria makes VictoriaMetrics flush its buffers, and waits until the data is in files.
 func flushVictoria(ctx context.Context, s *server) error {
 	if err := forceFlush(ctx, s); err != nil {
@@ -43,7 +48,7 @@ func mergeVictoria(ctx context.Context, s *server) error {
 	if err := flushVictoria(ctx, s); err != nil {
 		return err
 	}
-	if err := post(ctx, "http://"+s.addr+"/internal/force_merge"); err != nil {
+	if err := forceMerge(ctx, s); err != nil {
 		return err
 	}
 	return awaitVictoria(ctx, s)

@@ -44,8 +44,6 @@ type plan struct {
 	conns     int
 	seed      uint64
 	churn     int  // number of rounds between churns of one machine in fifty; 0: no churn
-	memory    bool // six metrics of many machines in place of all metrics of a few
-	services  bool // machines run services, which have metrics of their own, in place of all having the same
 	live      bool // send the samples of a round when it is over; otherwise fill requests, as a busy Prometheus does
 }
 
@@ -78,14 +76,7 @@ func newRecorder(dir string, p plan) (*recorder, error) {
 	if err := os.Remove(file.Name()); err != nil { // The open file is enough, and is deleted when it is closed.
 		return nil, err
 	}
-	of := same(families())
-	switch {
-	case p.memory:
-		of = same(memory())
-	case p.services:
-		of = serviceOf
-	}
-	f := newFleet(p.series, p.seed, of)
+	f := newFleet(p.series, p.seed, families())
 	rec := &recording{plan: p, file: file, series: int64(len(f.series)), machines: int64(f.series[len(f.series)-1].machine) + 1, mint: math.MaxInt64, perSer: map[string]int64{}}
 	e := &encoder{rec: rec, out: bufio.NewWriterSize(file, 1<<20), plan: p, next: make([]filling, p.conns)}
 	return &recorder{encoder: e, fleet: f, block: make([][]sample, len(f.series))}, nil
