@@ -43,6 +43,8 @@
 //     is ingested, or at the next start, so that after a crash either they or the new part count. Before that, a checkpoint
 //     removes their samples from the log, since their marks will be gone. Samples hidden by a tombstone are left out, since
 //     a tombstone does not apply to later parts.
+//   - A tombstone hides samples until its parts are rewritten. Each part indexes its tombstones by label values, so that a read costs
+//     about the same however many there are (deletions.go).
 //   - A dropped shard is hidden by one row of the store (dropped), which names the parts that existed at that time. It
 //     survives restarts and applies only to those parts, so that a shard that returns has only what was written or imported
 //     since. Its rows are deleted later: with tables that have nothing else, or when the part is rewritten by a seal or
