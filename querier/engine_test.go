@@ -19,6 +19,7 @@ import (
 	"github.com/barograph-db/barograph/querier/explain"
 	"github.com/barograph-db/barograph/querier/fanout"
 	"github.com/barograph-db/barograph/querier/leaf"
+	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
@@ -330,4 +331,11 @@ func TestExplainTimes(t *testing.T) {
 		}
 		both.Wait()
 	})
+}
+
+func TestShortRangesAreNotChargedForWholeOpenChunks(t *testing.T) {
+	open := chunk.Chunk{Enc: chunk.Raw, Samples: 120, MinT: 0, MaxT: 119 * 15_000}
+	lastMinute := &promstorage.SelectHints{Start: open.MaxT - 60_000 + 1, End: open.MaxT}
+	require.Equal(t, 4, samplesToRead(open, lastMinute))
+	require.Equal(t, 120, samplesToRead(open, &promstorage.SelectHints{End: open.MaxT}))
 }

@@ -153,7 +153,7 @@ func (q *labelQuerier) hold(s chunk.Series, hints *promstorage.SelectHints, w *w
 	bytes, samples, size := 0, 0, int64(pointBytes)
 	for _, c := range s.Chunks {
 		bytes += len(c.Data)
-		samples += c.Samples
+		samples += samplesToRead(c, hints)
 		if !c.Enc.Float() {
 			size = histogramBytes
 		}
@@ -167,6 +167,15 @@ func (q *labelQuerier) hold(s chunk.Series, hints *promstorage.SelectHints, w *w
 		n = int64(samples)
 	}
 	return q.account.Take(w.of(len(s.Labels), n, steps, size), selector)
+}
+
+// samplesToRead returns about how many samples of a chunk a selection needs. A Raw chunk has all samples of the head's open chunk,
+// however short the time range is.
+func samplesToRead(c chunk.Chunk, hints *promstorage.SelectHints) int {
+	if c.Enc != chunk.Raw || hints.Start <= c.MinT || hints.Start > c.MaxT {
+		return c.Samples
+	}
+	return int(int64(c.Samples-1)*(c.MaxT-hints.Start)/(c.MaxT-c.MinT)) + 1
 }
 
 // weight returns the weight of the selector with these matchers.

@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/barograph-db/barograph/storage/block"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -26,6 +27,8 @@ const (
 	fewTombstones = 4
 	// maxKeyValues is the number of values above which a key is too unselective to be worth their memory.
 	maxKeyValues = 4096
+	// maxIndexedValues limits the index of a part to 1 MiB. Further tombstones are matched against each series.
+	maxIndexedValues = 1 << 16
 )
 
 // deletions are the tombstones that reach a part. They are immutable. The zero value has none.
@@ -148,7 +151,7 @@ func chooseKey(ms []*labels.Matcher, uses map[series.KeptMatcher]int) *labels.Ma
 
 // add indexes a tombstone by the values of its key. The deletions must not be shared yet, and need sorting afterwards.
 func (d *deletions) add(t keyedTombstone, values []string) {
-	if len(values) > maxKeyValues {
+	if len(values) > maxKeyValues || len(d.indexed)+len(values) > maxIndexedValues {
 		d.others = append(d.others, t.stone)
 		return
 	}
@@ -163,8 +166,10 @@ func (d *deletions) add(t keyedTombstone, values []string) {
 
 func (d *deletions) sort() {
 	slices.SortFunc(d.indexed, func(a, b indexedTombstone) int { return cmp.Compare(a.label, b.label) })
-	slices.SortFunc(d.others, func(a, b *tombstone) int { return cmp.Compare(a.Seq, b.Seq) })
+	slices.SortFunc(d.others, bySeq)
 }
+
+func bySeq(a, b *tombstone) int { return cmp.Compare(a.Seq, b.Seq) }
 
 // resolveDeletions prepares a part's deletions for hiding the samples of so many series. It resolves as many regular expressions as
 // that, together with earlier calls, pays for. The part must not be dropped meanwhile.
@@ -189,7 +194,7 @@ func (db *DB) resolveDeletions(p *part, d *deletions, count int, take func(bytes
 	for _, t := range d.unresolved[:due] {
 		values, err := db.matchingValues(p, t.key, take)
 		switch {
-		case errors.Is(err, errUnselective):
+		case errors.Is(err, errUnselective), errors.Is(err, block.ErrCorrupt): // The caller does not need these postings.
 			next.others = append(next.others, t.stone)
 		case err != nil:
 			return nil, fmt.Errorf("resolve a deletion: %w", err)
@@ -299,6 +304,7 @@ func applyTombstones(s chunk.Series, stones []*tombstone) ([]chunk.Chunk, error)
 		return s.Chunks, nil
 	}
 
+	slices.SortFunc(narrowed, bySeq)
 	chunks, err := chunk.Without(s.Chunks, gone)
 	for i := 0; i < len(narrowed) && err == nil; i++ {
 		chunks, err = narrowed[i].hideInChunk(chunks)

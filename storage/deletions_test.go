@@ -149,3 +149,15 @@ func TestUnselectiveDeletionsTakeNoIndexMemory(t *testing.T) {
 	require.True(t, slices.Equal(d.stones, d.others))
 	require.False(t, d.selects(chunk.Series{Labels: series.Labels(key("9"))}))
 }
+
+func TestIndexOfDeletionsIsBounded(t *testing.T) {
+	const values, deleted = 3000, 30
+	db, p := partWithDeletions(t, values+1, deleted, func(i int) *labels.Matcher {
+		return labels.MustNewMatcher(labels.MatchRegexp, "i", fmt.Sprintf("[1-9].*|absent%d", i))
+	})
+	require.Equal(t, 1, countSelected(t, db, equal("__name__", "m")))
+
+	d := p.deletions.Load()
+	require.Len(t, d.indexed, maxIndexedValues/values*values)
+	require.Len(t, d.others, deleted-maxIndexedValues/values)
+}

@@ -102,7 +102,7 @@ func (b *batch) finish() []frame.Rejected {
 	b.keepBudget()
 	b.settle()
 	if len(b.changes) > 0 {
-		h.slots.apply(b.changes)
+		h.slots.apply(b.changes, b.aside)
 		clear(b.changes)
 	}
 	for t := h.maxTime.Load(); b.maxTime > t && !h.maxTime.CompareAndSwap(t, b.maxTime); {

@@ -51,16 +51,18 @@
 //
 // A sample that is not newer than the last one of its series waits in a buffer of the series. Floats go to its late chunk, a second
 // open chunk. Histograms, and floats with another start timestamp than that chunk's, go to a sorted list. So do floats that don't ascend,
-// until there are four, for which the chunk is written anew. A full buffer is encoded as closed chunks and freed. These may overlap others; readers merge them.
+// until there are four, for which the chunk is written anew. A full buffer is encoded as closed chunks and freed. These may overlap
+// others; readers merge them.
 //
 // A replica that catches up gets late samples for all its series, one at a time. So the buffers have a budget of 32 bytes for each series
 // of the head. Beyond it a late chunk is full at 30 samples and a list at 4, and Shrink closes the buffers that have stopped growing. It is
 // no hard limit, since chunks of single samples would take more memory than the buffers, and be slow to read. But if the head exceeds
 // Options.Bytes, and the buffers take a quarter of that, they are closed however few samples they have.
 //
-// Duplicates are dropped: at once if the sample equals the last one, is in the list or would be the first in its buffer, otherwise when the
-// buffer is encoded or merged. Only a limited number of chunks in memory is searched for them, so that a duplicate may stay until the flush
-// merges the chunks. Among different samples for one timestamp series.CompareValues chooses, at that time or when they are read.
+// Duplicates are dropped: at once if the sample equals the last one, is in the list, or would be the first in its buffer, and otherwise
+// when the buffer is encoded or merged. Only a limited number of chunks in memory is searched for them, so that a duplicate may stay
+// until the flush merges the chunks. Among different samples for one timestamp series.CompareValues chooses, at that time or when they
+// are read.
 //
 // With an out-of-order window, a late sample must not be older than the window before the head's
 // newest sample, as in Prometheus. Samples that are in order within their series are always taken.

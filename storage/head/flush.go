@@ -13,7 +13,10 @@ import (
 )
 
 // Flush has the samples being flushed. They stay in the head until Done.
-type Flush struct{ head *Head }
+type Flush struct {
+	head   *Head
+	before int64
+}
 
 // StartFlush selects all samples of the slots before a time, including late ones, and closes their open chunks. The time is
 // the start of a slot, or math.MaxInt64 for all slots. It waits for the end of a flush in progress. Call Done or Abort
@@ -23,6 +26,7 @@ func (h *Head) StartFlush(before int64) *Flush {
 		panic(fmt.Sprintf("head: flush before %d, which is within a slot", before))
 	}
 	h.flushing.Lock()
+	h.slots.beginFlush()
 	b := h.newBatch(&frame.Frame{})
 	b.aside = true
 	defer b.finish()
@@ -48,7 +52,7 @@ func (h *Head) StartFlush(before int64) *Flush {
 		p.mu.Unlock()
 		b.helpSpill()
 	}
-	return &Flush{head: h}
+	return &Flush{head: h, before: before}
 }
 
 func (b *batch) setAside(p *page, j uint32, before int64) {
@@ -177,7 +181,10 @@ func (g *gather) flushed(chunks []chunk.Chunk, p *page, first uint32) ([]chunk.C
 }
 
 // Done drops the flushed samples.
-func (f *Flush) Done() { f.end((*batch).dropAside) }
+func (f *Flush) Done() {
+	f.head.slots.raiseFloor(f.before)
+	f.end((*batch).dropAside)
+}
 
 // Abort leaves the samples to a later flush.
 func (f *Flush) Abort() { f.end((*batch).putBack) }

@@ -94,12 +94,6 @@ func (h *Head) MaxTime() (t int64, ok bool) {
 // none. It may be too old by less than a slot.
 func (h *Head) OldestSample() int64 { return h.slots.oldest() }
 
-// beginsAfter reports whether all slots with samples begin after t. A read of earlier times then need not evaluate its matchers.
-func (h *Head) beginsAfter(t int64) bool {
-	oldest := h.OldestSample()
-	return oldest > t && floorSlot(oldest, h.opts.SlotMillis) > t
-}
-
 // BytesBefore returns the approximate size of the samples in slots that end at t or before, without open chunks and samples
 // being flushed.
 func (h *Head) BytesBefore(t int64) int64 { return h.slots.bytesBefore(t) }

@@ -10,7 +10,7 @@ import (
 // LabelNames returns the sorted label names of the series that Select would return, except those in known, which is sorted.
 // It reads no file, so a spilled chunk counts for the time range of its sheet, which is within its slot.
 func (h *Head) LabelNames(sel series.Selector, known []string) ([]string, error) {
-	if h.beginsAfter(sel.Maxt) {
+	if h.slots.beginAfter(sel.Maxt) {
 		return nil, nil
 	}
 	search, err := h.labelSearch(sel, known)
@@ -22,7 +22,7 @@ func (h *Head) LabelNames(sel series.Selector, known []string) ([]string, error)
 
 // LabelValues is LabelNames for the values of a label.
 func (h *Head) LabelValues(name string, sel series.Selector, known []string) ([]string, error) {
-	if h.beginsAfter(sel.Maxt) {
+	if h.slots.beginAfter(sel.Maxt) {
 		return nil, nil
 	}
 	filter, selecting := index.SplitMatchers(name, sel.Matchers)

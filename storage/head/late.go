@@ -89,22 +89,24 @@ func (b *batch) addToList(p *page, j uint32, s series.Sample) {
 	sd := p.needSide(j)
 	if sd.late == nil {
 		sd.late = shortLists.Get().(*shortList)[:0]
+		b.tally.lateBytes += listBytes(sd.late)
 	}
 	at, found := slices.BinarySearchFunc(sd.late, s.T, func(x series.Sample, t int64) int { return cmp.Compare(x.T, t) })
 	if found {
 		if b.replaces(s, sd.late[at]) {
-			b.tally.lateBytes += sizeOf(s) - sizeOf(sd.late[at])
+			b.tally.lateBytes += int64(s.HistogramBytes() - sd.late[at].HistogramBytes())
 			sd.late[at] = owned(s)
 		}
 		return
 	}
+	had := listBytes(sd.late)
 	sd.late = slices.Insert(sd.late, at, owned(s))
-	b.tally.lateBytes += sizeOf(s)
+	b.tally.lateBytes += listBytes(sd.late) - had + int64(s.HistogramBytes())
 	b.added(s, sampleBytes)
 }
 
-// sizeOf returns about the memory of a sample in a list.
-func sizeOf(s series.Sample) int64 { return sampleBytes + int64(s.HistogramBytes()) }
+// listBytes returns the memory of a list, without its histograms.
+func listBytes(list []series.Sample) int64 { return int64(cap(list)) * sampleBytes }
 
 // replaces counts a late sample for whose time a buffer has one, and reports whether it wins over that.
 func (b *batch) replaces(s, old series.Sample) bool {
@@ -221,8 +223,9 @@ func (b *batch) takeList(p *page, j uint32) []series.Sample {
 	late := p.lateList(j)
 	p.side(j).late = nil
 	b.dropIdleSide(p, j)
+	b.tally.lateBytes -= listBytes(late)
 	for _, s := range late {
-		b.tally.lateBytes -= sizeOf(s)
+		b.tally.lateBytes -= int64(s.HistogramBytes())
 	}
 	return late
 }

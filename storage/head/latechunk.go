@@ -117,7 +117,7 @@ func (b *batch) addToChunk(p *page, j uint32, s series.Sample) {
 		o.AppendShort(s.T, s.V)
 		b.tally.lateBytes += int64(o.Allocated() - had)
 		b.added(s, lateFloatBytes)
-	} else {
+	} else if len(p.lateList(j)) > 0 || !b.knownToChunk(c, s) {
 		// An earlier sample requires writing the chunk anew, so a few of them wait for that together.
 		b.addToList(p, j, s)
 		if len(p.lateList(j)) >= tightLate {
@@ -128,6 +128,18 @@ func (b *batch) addToChunk(p *page, j uint32, s series.Sample) {
 	if o.Len() >= chunk.MaxSamples || o.Len() >= tightSamples && o.Allocated() > tightBytes && b.tight() {
 		b.closeChunk(p, j)
 	}
+}
+
+// knownToChunk drops a sample if a late chunk has the same one or one that wins over it. Resent samples come in runs, so it is enough
+// to check until one is new.
+func (b *batch) knownToChunk(c lateChunk, s series.Sample) bool {
+	var raw chunk.Chunk
+	raw, b.bytes = c.open.Raw(b.bytes[:0])
+
+	s.ST = 0 // It is that of the chunk, whose encoding has none.
+	b.drop = append(b.drop[:0], false)
+	b.searchChunk(raw, []series.Sample{s})
+	return b.drop[0]
 }
 
 // mergeList moves the list of late samples of a series into its late chunk, if that takes all of them.

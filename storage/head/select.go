@@ -21,7 +21,7 @@ import (
 // Series are read page by page, under the page's lock: the first pass measures their size and calls Take, the second copies
 // them. Labels are added last, for many pages at once.
 func (h *Head) Select(sel series.Selector) ([]chunk.Series, error) {
-	if h.beginsAfter(sel.Maxt) {
+	if h.slots.beginAfter(sel.Maxt) {
 		return nil, nil
 	}
 	generation := h.generation.Load() // A later series with the index of a match does not count.

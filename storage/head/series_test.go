@@ -120,6 +120,23 @@ func TestDuplicatesAndConflicts(t *testing.T) {
 	require.Equal(t, 3.0, metric(t, reg, "barograph_head_samples_conflicting_total"), "other conflicts are found when samples are read")
 }
 
+func TestResentLateSamplesCountOnlyAsDuplicates(t *testing.T) {
+	reg := prometheus.NewRegistry()
+	opts := options()
+	opts.Registerer = reg
+	h := head.New(opts)
+	ref := mustRefs(t, h, set(0))[0]
+	require.Empty(t, h.Append(floats(ref, 900, 1)))
+	for range 2 {
+		for i := range 10 {
+			require.Empty(t, h.Append(floats(ref, 10*i, i)))
+		}
+	}
+	require.Equal(t, int64(11), h.Stats().Samples)
+	require.Equal(t, 10.0, metric(t, reg, "barograph_head_samples_out_of_order_total"))
+	require.Equal(t, 10.0, metric(t, reg, "barograph_head_samples_duplicate_total"))
+}
+
 func metric(t testing.TB, reg *prometheus.Registry, name string) float64 {
 	t.Helper()
 	families, err := reg.Gather()
