@@ -265,8 +265,8 @@ func (c *Cluster) address(id placement.NodeID) (string, bool) {
 	return m.RPCAddr, ok
 }
 
-// Changed returns a channel that is closed when the members, their published values or the placement have changed since
-// the call.
+// Changed returns a channel that is closed when the members, their published values, the leader or the placement have changed
+// since the call.
 func (c *Cluster) Changed() <-chan struct{} {
 	c.mu.Lock()
 	defer c.mu.Unlock()

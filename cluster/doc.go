@@ -49,6 +49,9 @@
 // or rejects an older one. Then it fetches the placement from that node (CatchUp), which is safe since only committed
 // placements are used. Raft later applies the same placement without an effect.
 //
+// While gossip considers the leader dead, the other voters take turns to check their last contact with it (election.go). So they
+// elect a new one soon after Raft's heartbeat timeout, but never before it.
+//
 // If a connection is lost briefly, nothing changes before the hold time is over. A node that starts first asks another
 // node for the placement (Wait), since its shards may have been moved. Without a quorum, or if no node answers, it
 // continues with the saved placement, and only changes have to wait.

@@ -70,6 +70,7 @@ func (c *Cluster) runReconciler(ctx context.Context) error {
 	leading.Go(func() { c.reachMajority(ctx) })
 	leading.Go(func() { c.keepFiles(ctx) })
 	leading.Go(func() { c.keepTime(ctx) })
+	leading.Go(func() { c.watchLeader(ctx) })
 	for {
 		members := c.refresh()
 		o := c.act(members)

@@ -152,19 +152,29 @@ func (g *Group) start() (r *raft.Raft, err error) {
 		return nil, errors.Join(err, g.failure.get(), t.Close())
 	}
 	g.raft.Store(r)
+
+	// A short timeout would do as well, but would limit the lease, and so wake the leader many times a second.
 	if g.opts.ElectAtOnce {
-		g.electAtOnce(r)
+		g.CheckLastContact()
 	}
 	return r, nil
 }
 
-// electAtOnce shortens the heartbeat timeout by a trifle, which makes Raft check it immediately. A short timeout would do as well,
-// but would limit the lease, and so wake the leader many times a second.
-func (g *Group) electAtOnce(r *raft.Raft) {
+// CheckLastContact makes a follower check now when it has last heard from the leader, which Raft otherwise does at random intervals.
+// It only starts an election if that was at least HeartbeatTimeout ago, so the leader's lease stays safe.
+func (g *Group) CheckLastContact() {
+	r := g.raft.Load()
+	if r == nil {
+		return
+	}
+
+	// Raft checks whenever the timeout gets shorter, even by a nanosecond.
 	config := r.ReloadableConfig()
-	config.HeartbeatTimeout--
-	if err := r.ReloadConfig(config); err != nil {
-		g.opts.Logger.Warn("Could not start the first Raft election early", "err", err)
+	for _, timeout := range []time.Duration{g.opts.HeartbeatTimeout - 1, g.opts.HeartbeatTimeout} {
+		config.HeartbeatTimeout = timeout
+		if err := r.ReloadConfig(config); err != nil {
+			g.opts.Logger.Warn("Could not check the last contact with the Raft leader early", "err", err)
+		}
 	}
 }
 

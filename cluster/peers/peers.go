@@ -21,7 +21,7 @@ type Peers interface {
 	IsMajority(has func(placement.NodeID) bool) bool
 	// AllSupport reports whether the cluster uses a version of package protocol, so that all nodes support it for good.
 	AllSupport(version uint8) bool
-	// Changed returns a channel that is closed when the members, their gossip state or the placement have changed.
+	// Changed returns a channel that is closed when the members, their gossip state, the leader or the placement have changed.
 	Changed() <-chan struct{}
 
 	// Handle registers a method that other nodes may call. A node must register a method to call it, too.
