@@ -21,6 +21,7 @@
 //
 // # No missed evaluations
 //
+// The leader assigns the groups of a dead node as soon as it learns of the death, or is elected (lead.go).
 // The ledger has the last evaluated timestamp of each group, and its node continues from there: the next node makes up for
 // the evaluations that a dead node missed, up to Options.CatchUp. A group that takes longer than its interval for some
 // minutes in a row skips the timestamps that passed meanwhile, which is counted, and does not delay cheap groups (turns.go).

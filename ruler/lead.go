@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// every is how often the leader checks the members.
+	// every is how often the leader checks the assignments while the members stay the same.
 	every = time.Second
 	// evenEvery is how often loads are evened out.
 	evenEvery = time.Minute
@@ -45,23 +45,40 @@ func (r *Ruler) lead(ctx context.Context) {
 	defer tick.Stop()
 	for {
 		view, _ := r.opts.Ledger.View()
-		members := r.opts.Cluster.Members()
+		seen := r.opts.Cluster.Members()
 		if r.leads() {
 			if w == nil {
 				w = &watch{seen: map[rules.Key]progress{}, moved: map[string]time.Time{}, evened: r.opts.Clock.Now()}
 			}
-			members = w.stalls(r, view, members)
+			members := w.stalls(r, view, seen)
 			r.avoidUnconfigured(view, members)
 			r.distribute(ctx, view, members, w.mayEven(r.opts.Clock.Now()))
 		} else {
 			w = nil
 		}
-		select {
-		case <-ctx.Done():
+		if !r.awaitMembers(ctx, seen, tick.C) {
 			return
-		case <-tick.C:
 		}
 	}
+}
+
+// awaitMembers waits until the members differ from those seen, or for a tick. It returns false if ctx ends first.
+func (r *Ruler) awaitMembers(ctx context.Context, seen []assign.Member, tick <-chan time.Time) bool {
+	for ctx.Err() == nil {
+		// Most changes of a cluster leave its members as they are, and are not worth a pass over all groups.
+		changed := r.opts.Cluster.Changed()
+		if !slices.Equal(r.opts.Cluster.Members(), seen) {
+			return true
+		}
+
+		select {
+		case <-changed:
+		case <-tick:
+			return true
+		case <-ctx.Done():
+		}
+	}
+	return false
 }
 
 // mayEven reports whether it is time to even out loads.

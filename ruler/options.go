@@ -70,6 +70,8 @@ type Limits interface {
 type Cluster interface {
 	// Members returns the nodes of the cluster.
 	Members() []assign.Member
+	// Changed returns a channel that is closed when a node may have died, returned or become the leader since the call.
+	Changed() <-chan struct{}
 	// Propose applies a command to the ledgers of all nodes through Raft, and returns its result. After an error the command
 	// may still be committed.
 	Propose(ctx context.Context, command []byte) (result []byte, err error)

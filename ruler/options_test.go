@@ -23,6 +23,7 @@ type options struct {
 	HasLabel    func(ctx context.Context, metric, label string) (bool, error)
 
 	Members       func() []assign.Member
+	Changed       func() <-chan struct{} // nil if changes are not signalled
 	Propose       func(ctx context.Context, command []byte) ([]byte, error)
 	Arrivals      func(ctx context.Context, from, to int64) ([]arrival.Report, bool)
 	LossAnnounced func() bool // nil if no loss is ever announced
@@ -68,6 +69,13 @@ func (s stubs) Members() []assign.Member   { return s.o.Members() }
 func (s stubs) LossAnnounced() bool        { return s.o.LossAnnounced != nil && s.o.LossAnnounced() }
 func (s stubs) Paired() bool               { return s.o.OtherSite != nil }
 func (s stubs) OtherSite() ruler.OtherSite { return s.o.OtherSite() }
+
+func (s stubs) Changed() <-chan struct{} {
+	if s.o.Changed == nil {
+		return nil
+	}
+	return s.o.Changed()
+}
 
 func (s stubs) MergedUntil() int64 {
 	if s.o.MergedUntil == nil {

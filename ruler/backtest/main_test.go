@@ -122,6 +122,7 @@ type oneNode struct {
 }
 
 func (oneNode) Members() []assign.Member { return nil }
+func (oneNode) Changed() <-chan struct{} { return nil }
 
 func (n oneNode) Propose(_ context.Context, command []byte) ([]byte, error) {
 	return n.ledger.Apply(command), nil

@@ -115,6 +115,8 @@ func (s ruleCluster) Arrivals(ctx context.Context, from, to int64) ([]arrival.Re
 	return arrival.Gather(ctx, s.peers, from, to)
 }
 
+func (s ruleCluster) Changed() <-chan struct{} { return s.peers.Changed() }
+
 func (s ruleCluster) LossAnnounced() bool { return alertmanager.LossAnnounced(s.peers) }
 
 // Members returns the nodes that may evaluate rules. A draining node does not, since it will soon be removed.
