@@ -27,7 +27,10 @@ const appendBytes = 16 << 20
 //
 // A Builder is not safe for concurrent use.
 type Builder struct {
-	tables  tables
+	tables tables
+	// indexTables has the index without its header, if that is written beside the chunk rows. Otherwise tables has all rows.
+	indexTables tables
+
 	header  *header
 	times   *timesWriter
 	bands   bandWriter
@@ -84,12 +87,11 @@ func entryOf(s chunk.Series) entry {
 // Tables are written to dir in the format of db.
 func NewBuilder(fs vfs.FS, dir string, db *pebble.DB, meta Meta) *Builder {
 	p := meta.Part
+	name := fmt.Sprintf("%s-%d-%d", p.Tier, p.Start, p.Seq)
 	return &Builder{
-		times: newTimesWriter(),
-		tables: tables{
-			fs: fs, dir: dir, format: db.TableFormat(), large: bandTableBytes,
-			name: fmt.Sprintf("%s-%d-%d", p.Tier, p.Start, p.Seq),
-		},
+		times:       newTimesWriter(),
+		tables:      tables{fs: fs, dir: dir, format: db.TableFormat(), large: bandTableBytes, name: name},
+		indexTables: tables{fs: fs, dir: dir, format: db.TableFormat(), name: name + "-index"},
 		index:       newCollector(),
 		appendLimit: appendBytes, collectorLimit: maxCollectorBytes,
 		header: &header{
@@ -101,7 +103,9 @@ func NewBuilder(fs vfs.FS, dir string, db *pebble.DB, meta Meta) *Builder {
 }
 
 // InterruptWith makes the builder fail as soon as a function returns an error. It calls the function before each row.
-func (b *Builder) InterruptWith(interrupted func() error) { b.tables.interrupted = interrupted }
+func (b *Builder) InterruptWith(interrupted func() error) {
+	b.tables.interrupted, b.indexTables.interrupted = interrupted, interrupted
+}
 
 // Summarize makes the builder record which series the part has on each day and with each label name. It must be called before any
 // series is added.
@@ -172,19 +176,26 @@ func (b *Builder) ReleaseFile() error {
 // Finish writes the part and returns its tables. They must be ingested in one call, possibly together with those of other
 // parts, and removed by the caller afterwards. After an error no files are left. The builder can't be used any more either
 // way.
-func (b *Builder) Finish() ([]string, Meta, error) {
-	if err := b.write(); err != nil {
+func (b *Builder) Finish() ([]string, Meta, error) { return b.finish(b.write) }
+
+func (b *Builder) finish(write func() error) ([]string, Meta, error) {
+	err := write()
+	if err == nil {
+		err = b.removeRuns()
+	}
+	if err != nil {
 		return nil, b.header.Meta, b.fail(err)
 	}
+
 	b.entries, b.index = nil, nil
-	b.header.Bytes = b.tables.bytes
-	return b.tables.paths, b.header.Meta, nil
+	b.header.Bytes = b.tables.bytes + b.indexTables.bytes
+	return slices.Concat(b.tables.paths, b.indexTables.paths), b.header.Meta, nil
 }
 
 // Discard removes everything written so far. The builder can't be used any more.
 func (b *Builder) Discard() error {
 	b.entries, b.index = nil, nil
-	return errors.Join(b.removeRuns(), b.tables.remove())
+	return errors.Join(b.removeRuns(), b.tables.remove(), b.indexTables.remove())
 }
 
 func (b *Builder) removeRuns() error {
@@ -207,37 +218,52 @@ func (b *Builder) write() error {
 	if err := b.spill(); err != nil {
 		return err
 	}
-	if err := b.tables.cut(); err != nil {
-		return err
-	}
 	b.entries = nil
-	b.bands.endBand(b.header)
-	if err := b.writeIndex(); err != nil {
+	if err := b.endRows(); err != nil {
 		return err
 	}
-	return b.removeRuns()
-}
 
-func (b *Builder) writeIndex() (err error) {
-	h := b.header
-	w := &indexWriter{tables: &b.tables, part: h.Part}
-	h.times = uint32(len(b.times.columns))
-	var sections sectionWriter = &collectorWriter{indexWriter: w, from: b.index}
-	if len(b.runs) > 0 {
-		if err := b.writeRun(); err != nil {
-			return err
-		}
-		sections = &runMerger{indexWriter: w, runs: b.runs}
-	}
-	if h.symbols, err = sections.number(); err != nil {
+	w := &indexWriter{tables: &b.tables, part: b.header.Part}
+	sections, err := b.numberSymbols(w)
+	if err != nil {
 		return err
 	}
-	if err := b.tables.set(keys.AppendHeader(nil, h.Part), h.encode(nil)); err != nil {
+	if err := b.writeHeader(); err != nil {
 		return err
 	}
 	if err := writeSections(sections); err != nil {
 		return err
 	}
+	return b.endIndex(w)
+}
+
+// endRows follows the last chunk row. It adds to the header what depends on all of them.
+func (b *Builder) endRows() error {
+	b.bands.endBand(b.header)
+	b.header.times = uint32(len(b.times.columns))
+	return b.tables.cut()
+}
+
+// numberSymbols follows the labels of the last series. It returns the writer of the sections that describe them.
+func (b *Builder) numberSymbols(w *indexWriter) (sections sectionWriter, err error) {
+	sections = &collectorWriter{indexWriter: w, from: b.index}
+	if len(b.runs) > 0 {
+		if err := b.writeRun(); err != nil {
+			return nil, err
+		}
+		sections = &runMerger{indexWriter: w, runs: b.runs}
+	}
+	b.header.symbols, err = sections.number()
+	return sections, err
+}
+
+func (b *Builder) writeHeader() error {
+	return b.tables.set(keys.AppendHeader(nil, b.header.Part), b.header.encode(nil))
+}
+
+// endIndex writes the sections that follow the postings, which depend on the chunk rows.
+func (b *Builder) endIndex(w *indexWriter) error {
+	h := b.header
 	if err := b.times.blocks(func(n int, block []byte) error { return w.block(keys.Times, n, block) }); err != nil {
 		return err
 	}
@@ -249,18 +275,20 @@ func (b *Builder) writeIndex() (err error) {
 	if err := b.bands.write(w, h); err != nil {
 		return err
 	}
-	return b.tables.cut()
+	return w.tables.cut()
 }
 
-// collect adds the next series to the index.
-func (b *Builder) collect(ls series.Labels) error {
-	if c := b.index; c.bytes >= b.collectorLimit && c.series%rowsPerBlock == 0 {
-		if err := b.writeRun(); err != nil {
-			return err
+// collectLabels adds the sorted entries to the index.
+func (b *Builder) collectLabels() error {
+	for i := range b.entries {
+		if c := b.index; c.bytes >= b.collectorLimit && c.series%rowsPerBlock == 0 {
+			if err := b.writeRun(); err != nil {
+				return err
+			}
 		}
+		b.index.add(b.entries[i].labels)
+		b.header.labels += uint64(len(b.index.last))
 	}
-	b.index.add(ls)
-	b.header.labels += uint64(len(b.index.last))
 	return nil
 }
 
@@ -286,6 +314,25 @@ func (b *Builder) writeRun() error {
 }
 
 func (b *Builder) spill() error {
+	if err := b.sortEntries(); err != nil || len(b.entries) == 0 {
+		return err
+	}
+	if err := b.writeRows(); err != nil {
+		return err
+	}
+	if err := b.collectLabels(); err != nil {
+		return err
+	}
+
+	last := &b.entries[len(b.entries)-1]
+	b.last = entry{fingerprint: last.fingerprint, labels: bytes.Clone(last.labels), metric: bytes.Clone(last.metric)}
+	clear(b.entries)
+	b.entries, b.copied = b.entries[:0], 0
+	return nil
+}
+
+// sortEntries puts the entries into the order of the part, and checks that they can be written.
+func (b *Builder) sortEntries() error {
 	if err := b.check(); err != nil || len(b.entries) == 0 {
 		return err
 	}
@@ -293,6 +340,11 @@ func (b *Builder) spill() error {
 	if first := &b.entries[0]; b.header.Series > 0 && b.header.order().compare(&b.last, first) >= 0 {
 		return fmt.Errorf("series %s comes after %s, which is out of order", first.labels, b.last.labels)
 	}
+	return nil
+}
+
+// writeRows writes the chunk rows of the sorted entries.
+func (b *Builder) writeRows() error {
 	b.times.survey(b.entries)
 	b.key = keys.AppendChunk(b.key[:0], b.header.Part, 0, 0)
 	for i := range b.entries {
@@ -306,17 +358,10 @@ func (b *Builder) spill() error {
 		if err := b.writeRow(e, ordinal); err != nil {
 			return err
 		}
-		if err := b.collect(e.labels); err != nil {
-			return err
-		}
 		if b.summary != nil {
 			b.summary.add(ordinal, e.labels, e.chunks)
 		}
 	}
-	last := &b.entries[len(b.entries)-1]
-	b.last = entry{fingerprint: last.fingerprint, labels: bytes.Clone(last.labels), metric: bytes.Clone(last.metric)}
-	clear(b.entries)
-	b.entries, b.copied = b.entries[:0], 0
 	return nil
 }
 

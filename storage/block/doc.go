@@ -102,6 +102,6 @@
 //
 // # Concurrency
 //
-// A Part and a Cache are safe for concurrent use, a Builder is not. A part must not be dropped while it is being read;
-// package storage ensures this.
+// A Part and a Cache are safe for concurrent use, a Builder is not. Builder.FinishConcurrently writes the chunk rows and the index
+// of one part side by side. A part must not be dropped while it is being read; package storage ensures this.
 package block
