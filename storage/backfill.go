@@ -220,7 +220,8 @@ func (b *backfill) compare(ctx context.Context, p period, list []chunk.Series) e
 		if err != nil {
 			return err
 		}
-		for _, s := range list[:n] {
+		for i, s := range list[:n] {
+			list[i] = chunk.Series{} // A part may be built before the end of the list, and needs the memory.
 			if err := b.collect(ctx, p, s, chunksOf(own, s), &comparison); err != nil {
 				return err
 			}
@@ -232,7 +233,7 @@ func (b *backfill) compare(ctx context.Context, p period, list []chunk.Series) e
 			n *= 2
 		}
 	}
-	return b.out.finishAll()
+	return b.out.finishAll(ctx)
 }
 
 // own selects at least this node's samples that share a window with those of the series, and returns the memory that this took.
@@ -338,9 +339,9 @@ func (b *backfill) collect(ctx context.Context, p period, s chunk.Series, own []
 	switch {
 	case len(s.Chunks) == 0:
 	case p.width == 0:
-		err = b.out.add(s)
+		err = b.out.add(ctx, s)
 	default:
-		err = b.addDue(p, s, own, &comparison.Ignored)
+		err = b.addDue(ctx, p, s, own, &comparison.Ignored)
 	}
 	if err == nil && b.out.bytes >= importBytes {
 		err = b.out.write(ctx)
@@ -372,9 +373,9 @@ func (b *backfill) missing(s chunk.Series, own []chunk.Chunk, comparison *chunk.
 }
 
 // addDue adds a series of a period that is due for downsampling.
-func (b *backfill) addDue(p period, s chunk.Series, own []chunk.Chunk, ignored *int64) error {
+func (b *backfill) addDue(ctx context.Context, p period, s chunk.Series, own []chunk.Chunk, ignored *int64) error {
 	if interleaved(s.Chunks, own, p.width) {
-		return b.addRaw(s)
+		return b.addRaw(ctx, s)
 	}
 
 	if b.keepRaw {
@@ -383,7 +384,7 @@ func (b *backfill) addDue(p period, s chunk.Series, own []chunk.Chunk, ignored *
 			return fmt.Errorf("import chunks of %s: %w", s.Labels, err)
 		}
 		s.Chunks = dense
-		if err := b.addRaw(s); err != nil || len(others) == 0 {
+		if err := b.addRaw(ctx, s); err != nil || len(others) == 0 {
 			return err
 		}
 		s.Chunks = others
@@ -391,7 +392,7 @@ func (b *backfill) addDue(p period, s chunk.Series, own []chunk.Chunk, ignored *
 	}
 
 	tier, _ := tierOf(p.width)
-	return b.out.addTo(keys.Part{Tier: tier, Start: p.start}, s, downsampleTo(p.width, ignored))
+	return b.out.addTo(ctx, keys.Part{Tier: tier, Start: p.start}, s, downsampleTo(p.width, ignored))
 }
 
 // interleaved reports whether raw samples of both lists may lie among each other in a window. Downsampling them apart would then
@@ -415,7 +416,7 @@ func interleaved(theirs, ours []chunk.Chunk, width int64) bool {
 }
 
 // addRaw adds a series of a month to the raw parts of its days.
-func (b *backfill) addRaw(s chunk.Series) (err error) {
+func (b *backfill) addRaw(ctx context.Context, s chunk.Series) (err error) {
 	var pieces []chunk.Chunk
 	for _, c := range s.Chunks {
 		if pieces, err = chunk.Cut(pieces, c, func(t int64) int64 { return floor(t, dayMillis) + dayMillis - 1 }); err != nil {
@@ -424,5 +425,5 @@ func (b *backfill) addRaw(s chunk.Series) (err error) {
 	}
 	slices.SortStableFunc(pieces, func(x, y chunk.Chunk) int { return cmp.Compare(x.MinT, y.MinT) })
 	s.Chunks = pieces
-	return b.out.add(s)
+	return b.out.add(ctx, s)
 }

@@ -29,7 +29,8 @@ func (db *DB) Correct(ctx context.Context, number uint64, encoded []byte) error 
 func (db *DB) dropAppliedCorrections(ctx context.Context) error {
 	applied := slices.DeleteFunc(db.deletes.all(), func(s *tombstone) bool {
 		affected := func(p *part) bool { return p.Meta().Part.Seq <= s.MaxSeq }
-		return s.corrections == nil || slices.ContainsFunc(db.parts.overlapping(s.Mint, s.Maxt), affected)
+		reachesMove := s.MaxSeq >= db.parts.pendingSeq()
+		return s.corrections == nil || reachesMove || slices.ContainsFunc(db.parts.overlapping(s.Mint, s.Maxt), affected)
 	})
 	if len(applied) == 0 {
 		return nil

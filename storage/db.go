@@ -434,6 +434,7 @@ func (db *DB) Close() error {
 	}
 	db.rewriting.Lock()
 	defer db.rewriting.Unlock()
+	_ = db.awaitBuilds(context.Background()) // It only fails when its context ends.
 	db.maintenance.Lock()
 	defer db.maintenance.Unlock()
 	db.reading.Lock()

@@ -337,7 +337,11 @@ func (db *DB) CleanTombstones(ctx context.Context) error {
 		return err
 	}
 
-	// A rewrite in progress may be older than the tombstones, so its result must be in the list. Later ones leave their samples out.
+	// A move or a rewrite in progress may be older than the tombstones, so its result must be in the list. The tombstones do not
+	// apply to later moves, and later rewrites leave their samples out.
+	if err := db.awaitBuilds(ctx); err != nil {
+		return err
+	}
 	var parts []*part
 	err := db.withRewriting(ctx, func() error {
 		parts = db.parts.snapshot()

@@ -87,6 +87,13 @@
 //
 // None of these repeats by itself: each removes the cause, or is checked before the next attempt begins.
 //
+// # Moves
+//
+// A move (Receive and Import) encodes series on half of the cores, and writes chunk rows and indexes side by side on up to four.
+// Like a rewrite, it takes its sequence number first, and releases the maintenance lock until its tables are complete. So flushes
+// do not wait for it, and tombstones and retired policies that come meanwhile apply to its parts. They are not removed before those
+// are in the list (partList.pendingSeq).
+//
 // # Locks
 //
 // Locks are taken in this order: DB.rewriting (one piece of long work at a time), DB.maintenance (one piece of short work at a

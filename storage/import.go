@@ -39,7 +39,7 @@ func (db *DB) Import(ctx context.Context, set chunk.SeriesSet) (info ImportInfo,
 		if err := ctx.Err(); err != nil {
 			return info, err
 		}
-		if err := in.add(set.At()); err != nil {
+		if err := in.add(ctx, set.At()); err != nil {
 			return info, err
 		}
 		if in.bytes >= importBytes {
@@ -62,6 +62,8 @@ type importing struct {
 	parts  map[keys.Part]*importedPart // without sequence numbers
 	bytes  int64
 	format byte // what the data directory must be marked with
+	// usedTimes has the columns of timestamps that the series since the last write refer to.
+	usedTimes map[*chunk.Times]bool
 
 	workers         int
 	unfinished      []unfinishedSeries
@@ -79,11 +81,19 @@ type unfinishedSeries struct {
 type importedPart struct{ series, days []chunk.Series }
 
 func (db *DB) newImporting(info *ImportInfo, cause changes.Cause) *importing {
-	return &importing{db: db, info: info, cause: cause, parts: map[keys.Part]*importedPart{}, workers: maintenanceWorkers(runtime.GOMAXPROCS(0))}
+	in := &importing{db: db, info: info, cause: cause, parts: map[keys.Part]*importedPart{}, usedTimes: map[*chunk.Times]bool{}}
+	cores := runtime.GOMAXPROCS(0)
+	in.workers = maintenanceWorkers(cores)
+	if in.isMove() {
+		in.workers = moveWorkers(cores)
+	}
+	return in
 }
 
+func (in *importing) isMove() bool { return in.cause == changes.Copied }
+
 // add adds a series to the raw parts of the days on which its chunks begin.
-func (in *importing) add(s chunk.Series) error {
+func (in *importing) add(ctx context.Context, s chunk.Series) error {
 	for chunks := s.Chunks; len(chunks) > 0; {
 		start := floor(chunks[0].MinT, dayMillis)
 		n := 1
@@ -91,7 +101,7 @@ func (in *importing) add(s chunk.Series) error {
 			n++
 		}
 		s.Chunks, chunks = chunks[:n], chunks[n:]
-		if err := in.addTo(keys.Part{Tier: keys.Raw, Start: start}, s, condense); err != nil {
+		if err := in.addTo(ctx, keys.Part{Tier: keys.Raw, Start: start}, s, condense); err != nil {
 			return err
 		}
 	}
@@ -99,24 +109,36 @@ func (in *importing) add(s chunk.Series) error {
 }
 
 // addTo adds a series to a part, without expired samples. The finisher must suit the tier of the part.
-func (in *importing) addTo(name keys.Part, s chunk.Series, finish finisher) error {
+func (in *importing) addTo(ctx context.Context, name keys.Part, s chunk.Series, finish finisher) error {
 	left, err := hideExpired([]chunk.Series{s}, in.db.policies.Load().hidingFrom(s.Chunks[0].MinT))
 	if err != nil || len(left) == 0 {
 		return err
 	}
 	s = left[0]
 	s.Chunks = slices.Clone(s.Chunks) // The caller may reuse the list.
+	in.keepOnlySharedTimes(s.Chunks)
 	in.unfinished = append(in.unfinished, unfinishedSeries{Series: s, part: name, finish: finish})
 	in.unfinishedBytes += memoryOf(s)
 	if in.unfinishedBytes < int64(in.workers)*mergeWorkerBytes {
 		return nil
 	}
-	return in.finishAll()
+	return in.finishAll(ctx)
+}
+
+// keepOnlySharedTimes gives the first chunk that uses a column of timestamps a transient copy of it. A batch has few series of each
+// target, so most columns are used once. Kept decoded until the part is written, they would take more memory than the batch itself.
+func (in *importing) keepOnlySharedTimes(chunks []chunk.Chunk) {
+	for i := range chunks {
+		if c := &chunks[i]; c.Times != nil && !in.usedTimes[c.Times] {
+			in.usedTimes[c.Times] = true
+			c.Times = c.Times.Transient()
+		}
+	}
 }
 
 // finishAll finishes the series that wait for it, and adds them to their parts. Computing windows is most of the work of a move.
-func (in *importing) finishAll() error {
-	err := withWorkers(in.workers, in.unfinished, func(s *unfinishedSeries) (err error) {
+func (in *importing) finishAll(ctx context.Context) error {
+	err := withWorkers(ctx, "series", in.workers, in.unfinished, func(_ context.Context, s *unfinishedSeries) (err error) {
 		if s.partRow, err = s.finish.row(s.Series); err != nil {
 			return fmt.Errorf("import chunks of %s: %w", s.Labels, err)
 		}
@@ -174,17 +196,24 @@ func memoryOf(s chunk.Series) int64 {
 	return int64(n)
 }
 
-// write writes the collected series as parts. Flushes, seals and deletions are excluded while a part gets its number and is
-// ingested, since deletions depend on the numbers.
+// write writes the collected series as parts.
 func (in *importing) write(ctx context.Context) error {
-	if err := in.finishAll(); err != nil || len(in.parts) == 0 {
+	if err := in.finishAll(ctx); err != nil {
 		return err
 	}
-	db := in.db
+
+	// Building takes the most memory, so not even the capacity of these is kept.
+	in.unfinished, in.usedTimes = nil, map[*chunk.Times]bool{}
+	if len(in.parts) == 0 {
+		return nil
+	}
+
+	db, spans := in.db, in.spans()
 	if err := db.beginMaintenance(); err != nil {
 		return err
 	}
 	defer db.maintenance.Unlock()
+
 	// The reserve is for samples written to this node.
 	if err := db.room(in.bytes + db.reserve()); err != nil {
 		return fmt.Errorf("import: %w", err)
@@ -192,22 +221,27 @@ func (in *importing) write(ctx context.Context) error {
 	if err := db.format.add(in.format); err != nil {
 		return fmt.Errorf("import: %w", err)
 	}
-	end, err := db.beginChange(in.cause, in.spans()...)
-	defer end()
+
+	// The parts are numbered before they are built, so each deletion from now on applies to them.
+	seq, endBuild := db.parts.beginBuild()
+	defer endBuild()
+	builders, built, err := in.build(ctx, seq)
 	if err != nil {
 		return fmt.Errorf("import: %w", err)
 	}
-	builders, err := in.build(db.parts.takeSeq())
-	clear(in.parts)
-	in.bytes = 0
+
+	// The change must be on record before a restart could find the parts.
+	end, err := db.beginChange(in.cause, spans...)
+	defer end()
 	if err != nil {
 		discard(builders)
 		return fmt.Errorf("import: %w", err)
 	}
-	written, parts, err := db.ingest(ctx, builders)
-	if err != nil {
+	if err := db.ingestBuilt(ctx, built); err != nil {
 		return fmt.Errorf("import: %w", err)
 	}
+
+	written, parts := built.info, built.parts
 	db.parts.add(parts...)
 	_ = recordManifest(db.opts.FS, db.path(storeDir)) // The next generation does so too, and reports a failure.
 	for _, p := range parts {
@@ -238,8 +272,32 @@ func (in *importing) spans() (spans []series.Span) {
 	return spans
 }
 
-// build returns the builders of the collected parts, also after an error.
-func (in *importing) build(seq uint32) (builders []*block.Builder, err error) {
+// build writes the tables of the collected parts. After an error no files are left.
+//
+// The caller holds the maintenance lock. A move releases it meanwhile, and uses several cores. Other imports keep it, since their
+// requests come several at a time, and the memory of their builders would add up.
+func (in *importing) build(ctx context.Context, seq uint32) (builders []*block.Builder, built builtParts, err error) {
+	if in.isMove() {
+		in.db.maintenance.Unlock()
+		defer in.db.maintenance.Lock()
+	}
+
+	builders, err = in.newBuilders(seq)
+	clear(in.parts)
+	in.bytes = 0
+	switch {
+	case err != nil:
+		discard(builders)
+	case in.isMove():
+		built, err = in.db.finishPartsConcurrently(ctx, builders, in.workers)
+	default:
+		built, err = in.db.finishParts(builders)
+	}
+	return builders, built, err
+}
+
+// newBuilders returns the builders of the collected parts, also after an error.
+func (in *importing) newBuilders(seq uint32) (builders []*block.Builder, err error) {
 	add := func(name keys.Part, all []chunk.Series) error {
 		// None of it is in the log, so the part has no mark.
 		b := in.db.newBuilder(block.Meta{Part: name, ShardBits: in.db.ShardBits(), BandBits: in.db.importBandBits(all)})

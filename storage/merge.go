@@ -2,13 +2,11 @@ package storage
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"runtime"
 	"slices"
-	"sync/atomic"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/barograph-db/barograph/storage/block"
 	"github.com/barograph-db/barograph/storage/chunk"
@@ -268,7 +266,7 @@ func (b *mergeBatch) cloneChunks(chunks []chunk.Chunk) []chunk.Chunk {
 
 // write finishes the pending series, and appends them to the result.
 func (b *mergeBatch) write() error {
-	if err := withWorkers(b.workers, b.pending, b.finishOne); err != nil {
+	if err := withWorkers(context.Background(), "series", b.workers, b.pending, b.finishOne); err != nil {
 		return err
 	}
 
@@ -286,7 +284,7 @@ func (b *mergeBatch) write() error {
 }
 
 // finishOne finishes a series, or keeps it as it is if that fails.
-func (b *mergeBatch) finishOne(s *mergedSeries) error {
+func (b *mergeBatch) finishOne(_ context.Context, s *mergedSeries) error {
 	if s.finished {
 		return nil
 	}
@@ -297,23 +295,6 @@ func (b *mergeBatch) finishOne(s *mergedSeries) error {
 	}
 	s.partRow = row
 	return nil
-}
-
-// withWorkers calls do for all items, in so many goroutines, and returns the first error.
-func withWorkers[T any](workers int, items []T, do func(*T) error) error {
-	var taken atomic.Int64
-	var group errgroup.Group
-	for range min(workers, len(items)) {
-		group.Go(func() error {
-			for i := taken.Add(1) - 1; i < int64(len(items)); i = taken.Add(1) - 1 {
-				if err := do(&items[i]); err != nil {
-					return err
-				}
-			}
-			return nil
-		})
-	}
-	return group.Wait()
 }
 
 func (b *mergeBatch) append(s mergedSeries) error {

@@ -3,6 +3,7 @@ package storage
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -81,6 +82,9 @@ type partList struct {
 	}
 	// nextSeq is the sequence number of the next parts to be written. DB.maintenance guards it.
 	nextSeq uint32
+	// builds has the imports that have a sequence number, but whose parts are not in the list yet. Each channel is closed when its
+	// import ends. DB.maintenance guards the map, so others only ever find moves in it.
+	builds map[uint32]chan struct{}
 }
 
 func (l *partList) snapshot() []*part {
@@ -93,6 +97,46 @@ func (l *partList) snapshot() []*part {
 func (l *partList) takeSeq() uint32 {
 	l.nextSeq++
 	return l.nextSeq - 1
+}
+
+// beginBuild is takeSeq for an import, which calls end once it has added its parts or has failed. The caller of both holds
+// DB.maintenance.
+func (l *partList) beginBuild() (seq uint32, end func()) {
+	if l.builds == nil {
+		l.builds = map[uint32]chan struct{}{}
+	}
+	seq = l.takeSeq()
+	l.builds[seq] = make(chan struct{})
+	return seq, func() {
+		close(l.builds[seq])
+		delete(l.builds, seq)
+	}
+}
+
+// pendingSeq returns the lowest sequence number that a part of a future or unfinished import can have. Whatever hides samples in
+// such parts must be kept. The caller holds DB.maintenance.
+func (l *partList) pendingSeq() uint32 {
+	lowest := l.nextSeq
+	for seq := range l.builds {
+		lowest = min(lowest, seq)
+	}
+	return lowest
+}
+
+// awaitBuilds waits until the imports that have a sequence number now have ended. The caller must not hold DB.maintenance.
+func (db *DB) awaitBuilds(ctx context.Context) error {
+	db.maintenance.Lock()
+	builds := slices.Collect(maps.Values(db.parts.builds))
+	db.maintenance.Unlock()
+
+	for _, ended := range builds {
+		select {
+		case <-ended:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
 }
 
 func (l *partList) contains(p *part) bool { return slices.Contains(l.snapshot(), p) }

@@ -122,13 +122,14 @@ func (r *reclaimer) setDropped(d dropped) error {
 	return nil
 }
 
-// Holdings returns the shards that have samples in parts. Samples in the head are in a part after the flush of their slot.
+// Holdings returns the shards that have samples in parts. Samples in the head are in a part after the flush of their slot. A drop
+// with this result leaves the parts that a move is still building, and any later ones, to the next drop.
 func (db *DB) Holdings(ctx context.Context) (series.Holdings, error) {
 	if err := db.beginMaintenance(); err != nil {
 		return series.Holdings{}, err
 	}
 	defer db.maintenance.Unlock()
-	h := series.Holdings{Shards: &series.ShardSet{Bits: db.ShardBits()}, Before: db.parts.nextSeq}
+	h := series.Holdings{Shards: &series.ShardSet{Bits: db.ShardBits()}, Before: db.parts.pendingSeq()}
 	for _, p := range db.parts.snapshot() {
 		if err := ctx.Err(); err != nil {
 			return h, err
@@ -163,7 +164,7 @@ func (db *DB) DropShards(ctx context.Context, shards *series.ShardSet, before ui
 
 	d, n := maps.Clone(db.reclaimer.dropped), 0
 	for s := range shards.Within(db.ShardBits()).All() {
-		if before := min(before, db.parts.nextSeq); d[s] < before {
+		if before := min(before, db.parts.pendingSeq()); d[s] < before {
 			d[s] = before
 			n++
 		}

@@ -41,7 +41,7 @@ func (db *DB) SetShardBits(bits uint8) error {
 		return err
 	}
 	defer db.maintenance.Unlock()
-	if len(db.parts.snapshot())+db.obsolete.count()+len(db.reclaimer.dropped) > 0 {
+	if len(db.parts.snapshot())+len(db.parts.builds)+db.obsolete.count()+len(db.reclaimer.dropped) > 0 {
 		return fixed
 	}
 	if err := db.store.Set(keys.Format(), []byte{formatVersion + db.format.features, bits}, pebble.Sync); err != nil {

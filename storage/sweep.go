@@ -59,6 +59,9 @@ func (s *sweeper) runDue(ctx context.Context, now time.Time) error {
 		return nil
 	}
 
+	// This round will miss the parts that a move is still building.
+	reachesMove := slices.ContainsFunc(ps.Retired, func(r retired) bool { return r.Before > s.db.parts.pendingSeq() })
+
 	// Inspect the parts until one is rewritten or the budget is used up. Each remembers its result, so the next round goes on from there.
 	var errs []error // An error in one part must not stop the others.
 	round := time.Now()
@@ -88,7 +91,7 @@ func (s *sweeper) runDue(ctx context.Context, now time.Time) error {
 
 	// No part has samples left that only a retired policy hides, so those policies can go.
 	s.dueAt = now.Add(reclaimEvery)
-	if len(ps.Retired) == 0 || s.db.obsolete.count() > 0 { // Replaced parts would be back after a restart.
+	if len(ps.Retired) == 0 || reachesMove || s.db.obsolete.count() > 0 { // Replaced parts would be back after a restart.
 		return nil
 	}
 	return s.db.setPolicies(&policies{Current: ps.Current, generation: ps.generation})

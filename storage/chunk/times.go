@@ -87,6 +87,14 @@ func (t *Times) Kept() *Times {
 	return &Times{samples: t.samples, minT: t.minT, maxT: t.maxT, form: t.form, packed: t.packed}
 }
 
+// Transient returns the column or, if it keeps its decoded timestamps, a copy that does not.
+func (t *Times) Transient() *Times {
+	if !t.isKept() {
+		return t
+	}
+	return &Times{samples: t.samples, minT: t.minT, maxT: t.maxT, form: t.form, packed: t.packed, transient: true}
+}
+
 // decoded returns the timestamps, which are read-only.
 func (t *Times) decoded() ([]int64, error) {
 	t.once.Do(func() {
