@@ -416,6 +416,11 @@ func (c *Cluster) forward(ctx context.Context, to consensus.Server, request []by
 	if !ok {
 		addr = to.Addr
 	}
+
+	// A frozen leader holds a request for seconds longer than it takes to elect the next one.
+	ctx, stop := c.untilReplaced(ctx, to.ID)
+	defer stop()
+
 	stream, err := c.rpc.Open(ctx, rpc.Peer{ID: to.ID, Addr: addr}, proposeMethod)
 	if err != nil { // The request was not sent.
 		return nil, fmt.Errorf("%w: %w", consensus.ErrNoLeader, err)

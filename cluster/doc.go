@@ -50,7 +50,7 @@
 // placements are used. Raft later applies the same placement without an effect.
 //
 // While gossip considers the leader dead, the other voters take turns to check their last contact with it (election.go). So they
-// elect a new one soon after Raft's heartbeat timeout, but never before it.
+// elect a new one soon after Raft's heartbeat timeout, but never before it. Proposals that wait for the dead leader end then too.
 //
 // If a connection is lost briefly, nothing changes before the hold time is over. A node that starts first asks another
 // node for the placement (Wait), since its shards may have been moved. Without a quorum, or if no node answers, it

@@ -2,11 +2,14 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/consensus"
 	"github.com/barograph-db/barograph/cluster/gossip"
+	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/storage/base/backoff"
 )
 
@@ -63,4 +66,32 @@ func untilTurn(elapsed time.Duration, rank, followers int) time.Duration {
 	round := time.Duration(followers) * contactCheckTurn
 	offset := time.Duration(rank) * contactCheckTurn
 	return round - (elapsed+round-offset)%round
+}
+
+// errLeaderDead ends a request to a former leader.
+var errLeaderDead = errors.New("the leader has died")
+
+// untilReplaced returns a context that ends once both Raft and gossip have given up on a leader. One that is only deposed, or only
+// cut off from gossip, can still answer. The caller must call stop.
+func (c *Cluster) untilReplaced(ctx context.Context, leader placement.NodeID) (_ context.Context, stop func()) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		for ctx.Err() == nil {
+			changed := c.Changed()
+			current, _ := c.Leader()
+			if m, known := c.member(leader); known && m.State == gossip.Dead && current != leader {
+				cancel(errLeaderDead)
+			}
+
+			select {
+			case <-changed:
+			case <-ctx.Done():
+			}
+		}
+	})
+	return ctx, func() {
+		cancel(nil)
+		watching.Wait()
+	}
 }

@@ -99,6 +99,29 @@ func TestDeadLeaderIsReplacedEarly(t *testing.T) {
 	}
 }
 
+func TestProposalDoesNotOutwaitAFrozenLeader(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		e := newElectorate(t, 3)
+		time.Sleep(5 * time.Second)
+		leader := e.leader()
+		follower := e.nodes[leader%3+1]
+		e.net.Pause(fmt.Sprint("host", leader))
+		defer e.net.Resume(fmt.Sprint("host", leader))
+
+		// The follower can't have missed the leader yet, and its request would time out only seconds after the election.
+		time.Sleep(900 * time.Millisecond)
+		ended := make(chan error, 1)
+		go func() { ended <- follower.Drain(t.Context(), nodeOf(leader).Name) }()
+
+		e.eventually(time.Minute, "the follower has a new leader", func() bool {
+			id, led := follower.Leader()
+			return led && id != nodeID(leader) && !follower.Alive(nodeID(leader))
+		})
+		time.Sleep(100 * time.Millisecond)
+		require.Len(t, ended, 1)
+	})
+}
+
 func TestLeaderWithoutGossipKeepsItsTerm(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		e := newElectorate(t, 3)
