@@ -265,8 +265,8 @@ func (c *Cluster) address(id placement.NodeID) (string, bool) {
 	return m.RPCAddr, ok
 }
 
-// Changed returns a channel that is closed when the members, their published values or the placement have changed since
-// the call.
+// Changed returns a channel that is closed when the members, their published values, the leader or the placement have changed
+// since the call.
 func (c *Cluster) Changed() <-chan struct{} {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -416,6 +416,11 @@ func (c *Cluster) forward(ctx context.Context, to consensus.Server, request []by
 	if !ok {
 		addr = to.Addr
 	}
+
+	// A frozen leader holds a request for seconds longer than it takes to elect the next one.
+	ctx, stop := c.untilReplaced(ctx, to.ID)
+	defer stop()
+
 	stream, err := c.rpc.Open(ctx, rpc.Peer{ID: to.ID, Addr: addr}, proposeMethod)
 	if err != nil { // The request was not sent.
 		return nil, fmt.Errorf("%w: %w", consensus.ErrNoLeader, err)
