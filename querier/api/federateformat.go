@@ -74,7 +74,9 @@ func (s *federatedSample) familyType() dto.MetricType {
 	return dto.MetricType_HISTOGRAM
 }
 
-func (f *federation) writesLines(family []*federatedSample) bool { return f.isText && family[0].H == nil }
+func (f *federation) writesLines(family []*federatedSample) bool {
+	return f.isText && family[0].H == nil
+}
 
 // messageBytes returns the memory for the messages of the largest family that needs them.
 func (f *federation) messageBytes(samples []*federatedSample) int64 {
