@@ -271,18 +271,18 @@ func (b *Batch) AppendPlain(dst []byte, run int) (_ []byte, ok bool) {
 func (b *Batch) labels(run int) series.Labels {
 	if floats := len(b.batch.Times); run >= floats {
 		if run -= floats; run < len(b.histograms) {
-			return b.histograms[run].Labels
+			return b.histograms[run].Labels()
 		}
-		return b.exemplars[run-len(b.histograms)].Labels
+		return b.exemplars[run-len(b.histograms)].Labels()
 	}
 	next := sort.Search(len(b.columns), func(i int) bool { return b.columns[i].from > run })
 	if next == 0 {
-		return b.floats[run].Labels
+		return b.floats[run].Labels()
 	}
 	p := &b.columns[next-1]
 	at := run - p.from
 	if n := p.column.Len(); at >= n {
-		return b.floats[p.before+at-n].Labels
+		return b.floats[p.before+at-n].Labels()
 	}
 	if b.opened.column != p.column {
 		b.opened.column, b.opened.sets = p.column, p.column.sets()

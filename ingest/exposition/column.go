@@ -24,7 +24,7 @@ func NewColumn(list []*Series) *Column {
 	c := &Column{keys: make([]ingest.Key, len(list)), refs: make([]series.Ref, len(list))}
 	size := 0
 	for _, s := range list {
-		size += binary.MaxVarintLen32 + len(s.Labels)
+		size += binary.MaxVarintLen32 + len(s.Labels())
 		if c.refsOf == 0 {
 			c.refsOf = s.refOf.Load()
 		}
@@ -32,7 +32,7 @@ func NewColumn(list []*Series) *Column {
 	text := make([]byte, 0, size)
 	for i, s := range list {
 		c.keys[i], c.refs[i] = s.Key, s.known(c.refsOf)
-		text = append(binary.AppendUvarint(text, uint64(len(s.Labels))), s.Labels...)
+		text = append(binary.AppendUvarint(text, uint64(len(s.Labels()))), s.Labels()...)
 	}
 	c.labels = fitting(s2.Encode(nil, text))
 	return c
@@ -64,7 +64,7 @@ func (c *Column) Series() []*Series {
 	all, list := make([]Series, len(c.keys)), make([]*Series, len(c.keys))
 	for i, set := range c.sets() {
 		s := &all[i]
-		s.Key, s.Labels = c.keys[i], set
+		s.Key, s.labels = c.keys[i], set
 		s.ref.Store(uint64(c.refs[i]))
 		s.refOf.Store(c.refsOf)
 		list[i] = s

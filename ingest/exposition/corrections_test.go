@@ -34,7 +34,7 @@ wait_count{queue="QUEUE"} 2AT
 
 				var got []string
 				for _, h := range samples.Histograms {
-					got = append(got, fmt.Sprintf("%s@%d", h.Series.Labels.Get("queue"), h.Time))
+					got = append(got, fmt.Sprintf("%s@%d", h.Series.Labels().Get("queue"), h.Time))
 				}
 				require.Equal(t, []string{"a@60000", "b@0", "c@120000", "d@180000"}, got, contentType)
 				require.EqualValues(t, 240_000, samples.Times[len(samples.Times)-1])

@@ -73,9 +73,9 @@ func (s *Samples) byLabels() map[string]float64 {
 	out := map[string]float64{}
 	for i, one := range s.Series {
 		if v := s.Values[i]; math.IsNaN(v) {
-			out[one.Labels.String()] = -1
+			out[one.Labels().String()] = -1
 		} else {
-			out[one.Labels.String()] = v
+			out[one.Labels().String()] = v
 		}
 	}
 	return out
@@ -119,7 +119,7 @@ func TestAllFormatsOfAProgram(t *testing.T) {
 			for _, e := range got.Exemplars {
 				require.WithinDuration(t, time.Now(), time.UnixMilli(e.Time), time.Hour)
 				traces = append(traces, e.Labels.String())
-				key := fmt.Sprint(formats[f], e.Series.Labels, e.Labels)
+				key := fmt.Sprint(formats[f], e.Series.Labels(), e.Labels)
 				require.False(t, told[key], "%s is reported again, text %d", key, i)
 				told[key] = true
 			}
@@ -156,7 +156,7 @@ func TestStartTimestamps(t *testing.T) {
 					continue
 				}
 				for i, s := range got.Series {
-					name := string(s.Labels.Get("__name__"))
+					name := string(s.Labels().Get("__name__"))
 					counts := strings.HasPrefix(name, "requests") || strings.HasPrefix(name, "size") || strings.HasPrefix(name, "latency")
 					if counts {
 						require.WithinDuration(t, time.Now(), time.UnixMilli(got.Starts[i]), time.Hour, name)

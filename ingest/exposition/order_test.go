@@ -28,7 +28,7 @@ func TestDropOutOfOrder(t *testing.T) {
 		dropped, _ := s.DropOutOfOrder(1000)
 		got := ""
 		for k, series := range s.Series {
-			got += fmt.Sprintf("%s=%v ", series.Labels.Get("__name__"), s.Values[k])
+			got += fmt.Sprintf("%s=%v ", series.Labels().Get("__name__"), s.Values[k])
 		}
 		require.Equal(t, c.want, got, "text %d", i)
 		require.Equal(t, s.Kept, len(s.Times)+dropped)

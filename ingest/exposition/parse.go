@@ -92,10 +92,10 @@ func (r *Reader) sample(p textparse.Parser, native bool, nextExemplar func(*exem
 	}
 	if native {
 		if h == nil && fh == nil {
-			return fmt.Errorf("the histogram %s has no content", s.Labels)
+			return fmt.Errorf("the histogram %s has no content", s.Labels())
 		}
 		if err := r.rules.reduce(h, fh); err != nil {
-			return fmt.Errorf("%w: %s", err, s.Labels)
+			return fmt.Errorf("%w: %s", err, s.Labels())
 		}
 	}
 	if !r.room() {

@@ -103,7 +103,7 @@ func TestColumns(t *testing.T) {
 	require.NotContains(t, first.refs, 0)
 	for i, one := range first.Series() {
 		require.Equal(t, all[i+1].Key, one.Key)
-		require.Equal(t, all[i+1].Labels, one.Labels)
+		require.Equal(t, all[i+1].Labels(), one.Labels())
 		require.Equal(t, first.refs[i], one.known(first.refsOf))
 	}
 	again := NewColumn(first.Series())

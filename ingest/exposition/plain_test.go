@@ -49,7 +49,7 @@ func TestLabelsAreForwardedWithoutParsing(t *testing.T) {
 	hasher, long := ingest.NewHasher(), strings.Repeat("x", 200)
 	for _, label := range [][2]string{{"pod", "first"}, {"pod", "second"}, {"id", long}, {long, "long name"}} {
 		set := series.FromStrings("__name__", "m", label[0], label[1])
-		b.Add(&Series{Key: hasher.Sum(set), Labels: set}, 1000, 1)
+		b.Add(SeriesOf(hasher, set), 1000, 1)
 		want = append(want, string(set))
 	}
 

@@ -23,10 +23,10 @@ func (s *Samples) print(err error) string {
 		return fmt.Sprintf(" %d", c[i])
 	}
 	for i, one := range s.Series {
-		fmt.Fprintf(&b, "%s %s%s%s\n", one.Labels, printFloat(s.Values[i]), at(s.Times, i), at(s.Starts, i))
+		fmt.Fprintf(&b, "%s %s%s%s\n", one.Labels(), printFloat(s.Values[i]), at(s.Times, i), at(s.Starts, i))
 	}
 	for _, h := range s.Histograms {
-		fmt.Fprintf(&b, "histogram %s %d %d", h.Series.Labels, h.Time, h.Start)
+		fmt.Fprintf(&b, "histogram %s %d %d", h.Series.Labels(), h.Time, h.Start)
 		if h.H != nil {
 			fmt.Fprintf(&b, " int %s\n", h.H)
 		} else {
@@ -34,13 +34,13 @@ func (s *Samples) print(err error) string {
 		}
 	}
 	for _, e := range s.Exemplars {
-		fmt.Fprintf(&b, "exemplar %s %d %s %s\n", e.Series.Labels, e.Time, printFloat(e.Value), e.Labels)
+		fmt.Fprintf(&b, "exemplar %s %d %s %s\n", e.Series.Labels(), e.Time, printFloat(e.Value), e.Labels)
 	}
 	for _, m := range s.Metadata {
 		fmt.Fprintf(&b, "metadata %q\n", m)
 	}
 	for _, one := range s.Gone {
-		fmt.Fprintf(&b, "gone %s\n", one.Labels)
+		fmt.Fprintf(&b, "gone %s\n", one.Labels())
 	}
 	fmt.Fprintf(&b, "exposed %d kept %d added %d duplicates %d same %t", s.Exposed, s.Kept, s.Added, s.Duplicates, s.Same)
 	if err != nil {

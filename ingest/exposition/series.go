@@ -12,11 +12,11 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// Series is a series with its stored labels. Its exported fields never change. While a series is exposed, its Reader
+// Series is a series with its stored labels. Its key and labels never change. While a series is exposed, its Reader
 // always returns the same pointer, so pointers can be compared and kept.
 type Series struct {
 	Key    ingest.Key
-	Labels series.Labels
+	labels series.Labels
 
 	// ref is the reference in the write path, and refOf the Writer that has assigned it; see ingest.Batch.
 	ref   atomic.Uint64
@@ -24,6 +24,9 @@ type Series struct {
 
 	mark // belongs to the series' Reader
 }
+
+// Labels returns the stored labels.
+func (s *Series) Labels() series.Labels { return s.labels }
 
 // known returns the reference that a Writer has assigned to the series; 0 if it has not.
 func (s *Series) known(of uint32) series.Ref {
@@ -66,7 +69,7 @@ type slab struct {
 // series creates a series. Unless it is in the first text, it has its own memory.
 func (b *slab) series(key ingest.Key, set series.Labels, first bool) *Series {
 	if !first {
-		return &Series{Key: key, Labels: slices.Clone(set)}
+		return &Series{Key: key, labels: slices.Clone(set)}
 	}
 	if len(b.free) == 0 {
 		b.size = min(b.size+2, 16)
@@ -79,7 +82,7 @@ func (b *slab) series(key ingest.Key, set series.Labels, first bool) *Series {
 	b.text = append(b.text, set...)
 	s := &b.free[0]
 	b.free = b.free[1:]
-	s.Key, s.Labels = key, b.text[from:len(b.text):len(b.text)]
+	s.Key, s.labels = key, b.text[from:len(b.text):len(b.text)]
 	return s
 }
 
@@ -92,6 +95,10 @@ func NewSeries(h *ingest.Hasher, ls labels.Labels) (*Series, error) {
 	}
 	size := 0
 	ls.Range(func(l labels.Label) { size += len(l.Name) + len(l.Value) + 4 })
-	set := series.FromLabels(make(series.Labels, 0, size), ls)
-	return &Series{Key: h.Sum(set), Labels: set}, nil
+	return SeriesOf(h, series.FromLabels(make(series.Labels, 0, size), ls)), nil
+}
+
+// SeriesOf is NewSeries for labels that are already encoded and valid. The series keeps set.
+func SeriesOf(h *ingest.Hasher, set series.Labels) *Series {
+	return &Series{Key: h.Sum(set), labels: set}
 }

@@ -77,7 +77,7 @@ func (s *size) addSample(of *Series) bool {
 	if of == nil {
 		return s.add(lineBytes)
 	}
-	return s.add(lineBytes + seriesBytes + indexBytes + len(of.Labels))
+	return s.add(lineBytes + seriesBytes + indexBytes + len(of.Labels()))
 }
 
 // histogramBytes returns the memory of a native histogram. Either h or fh is nil.
@@ -96,7 +96,7 @@ func (r *Reader) steadyBytes() int {
 	n := r.size.base + len(r.text.bytes) + lineBytes/2*len(r.text.lines)
 	for _, list := range [][]*Series{r.series, r.native} {
 		for _, s := range list {
-			n += seriesBytes + len(s.Labels)
+			n += seriesBytes + len(s.Labels())
 		}
 	}
 	for _, m := range r.Metadata() {

@@ -160,7 +160,7 @@ func (s *Scraper) dropOutOfOrder(v visit, samples *exposition.Samples) {
 		v.warned = time.Now()
 		s.opts.Logger.Warn("Dropping out-of-order samples: the target has exposed newer timestamps for their series. "+
 			"Check whether metric_relabel_configs drop a label that tells series apart",
-			"scrape_pool", v.plan.target.Config.JobName, "target", v.plan.target, "samples", dropped, "series", example.Labels.String())
+			"scrape_pool", v.plan.target.Config.JobName, "target", v.plan.target, "samples", dropped, "series", example.Labels().String())
 	}
 }
 

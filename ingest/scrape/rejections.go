@@ -23,7 +23,7 @@ func (o *overLimits) update(s *exposition.Samples, limits ingest.LabelLimits) {
 	var first error
 	over := map[*exposition.Series]bool{}
 	check := func(series *exposition.Series) {
-		if err := limits.Check(series.Labels); err != nil {
+		if err := limits.Check(series.Labels()); err != nil {
 			if over[series] = true; first == nil {
 				first = err
 			}

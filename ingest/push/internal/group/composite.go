@@ -28,7 +28,7 @@ func (f *family) boundLabel() string {
 
 // suffix returns what the name of a member's series adds to that of its family.
 func (m *member) suffix() string {
-	return strings.TrimPrefix(string(m.pushed.Labels.Get(model.MetricNameLabel)), m.family.name())
+	return strings.TrimPrefix(string(m.pushed.Labels().Get(model.MetricNameLabel)), m.family.name())
 }
 
 // sortBuckets brings the series of each composite metric together, with rising bounds, as the text format requires. Members are
@@ -58,7 +58,7 @@ func sortBuckets(members []*member) {
 		}
 
 		others = others[:0]
-		for name, value := range m.pushed.Labels.All() {
+		for name, value := range m.pushed.Labels().All() {
 			if string(name) == boundLabel {
 				places[i].bound, _ = strconv.ParseFloat(string(value), 64) // A bound that is no number may be anywhere.
 				places[i].rank = 0
@@ -95,7 +95,7 @@ func misfitFamilies(members []*member) map[*family]bool {
 		if f.boundLabel() == "" || m.native != nil {
 			continue
 		}
-		suffix, hasBound := m.suffix(), m.pushed.Labels.Get(f.boundLabel()) != nil
+		suffix, hasBound := m.suffix(), m.pushed.Labels().Get(f.boundLabel()) != nil
 		parts[part{f, suffix}] = true
 
 		isQuantile := suffix == "" && hasBound && f.kind().Type == dto.MetricType_SUMMARY

@@ -62,7 +62,7 @@ func (g *Group) FailureSeries() (fp series.Fingerprint, ok bool) {
 	if s == nil || err != nil {
 		return 0, false
 	}
-	return s.Labels.Fingerprint(), true
+	return s.Labels().Fingerprint(), true
 }
 
 // Resume takes over the newest sample of FailureSeries.

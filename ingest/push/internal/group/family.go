@@ -51,7 +51,7 @@ func (f *family) guessed() bool { return f.pushed == notPushed }
 
 // familyOf returns the family of a series, and adds it if it is not known.
 func (g *Group) familyOf(pushed *exposition.Series) *family {
-	metric := pushed.Labels.Get(model.MetricNameLabel)
+	metric := pushed.Labels().Get(model.MetricNameLabel)
 	switch string(metric) {
 	case check.PushTime:
 		return successes

@@ -153,7 +153,7 @@ type native struct {
 
 func (m *member) id() series.Fingerprint {
 	if m.fingerprint == 0 {
-		m.fingerprint = m.series.Labels.Fingerprint()
+		m.fingerprint = m.series.Labels().Fingerprint()
 	}
 	return m.fingerprint
 }

@@ -79,11 +79,11 @@ type commonLabels struct {
 // of returns the common labels of all members, which must begin with those of the last call.
 func (c *commonLabels) of(members []*member) series.Labels {
 	if c.members == 0 {
-		c.labels = members[0].series.Labels
+		c.labels = members[0].series.Labels()
 		c.keep(func(name, _ []byte) bool { return string(name) != model.MetricNameLabel })
 	}
 	for _, m := range members[c.members:] {
-		if ls := m.series.Labels; !hasAll(ls, c.labels) {
+		if ls := m.series.Labels(); !hasAll(ls, c.labels) {
 			c.keep(func(name, value []byte) bool { return bytes.Equal(ls.Get(string(name)), value) })
 		}
 	}

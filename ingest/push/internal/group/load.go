@@ -121,7 +121,7 @@ func (g *Group) restore(saved Saved, fp series.Fingerprint, end int64) {
 		return
 	}
 	stored, err := exposition.NewSeries(g.opts.Hasher, sample.Labels)
-	if err != nil || !contains(g.scope, stored.Labels) {
+	if err != nil || !contains(g.scope, stored.Labels()) {
 		return
 	}
 
@@ -170,7 +170,7 @@ func (g *Group) observe(t int64) {
 // foundMember returns a new member for a series that is known only from storage.
 func (g *Group) foundMember(stored *exposition.Series, kinds map[string]check.Kind) *member {
 	m := &member{series: stored, pushed: g.view.pushed(g.opts.Hasher, stored, g.scope), found: true}
-	name := guessFamily(string(m.pushed.Labels.Get(model.MetricNameLabel)), kinds)
+	name := guessFamily(string(m.pushed.Labels().Get(model.MetricNameLabel)), kinds)
 	if k, ok := kinds[name]; ok && g.families[name] == nil {
 		g.addFamily(name, k)
 	}

@@ -80,7 +80,7 @@ func (g *Group) AddTwins(contests map[grouping.Group]Contest, twins Twins) {
 	}
 	for _, m := range g.allMembers() {
 		if other, found := twins(m.id()); found && g.stays(m) {
-			contests[other] = Contest{Series: append(contests[other].Series, m.id()), Example: m.series.Labels}
+			contests[other] = Contest{Series: append(contests[other].Series, m.id()), Example: m.series.Labels()}
 		}
 	}
 }
@@ -96,7 +96,7 @@ func (g *Group) Selectors(some map[series.Fingerprint]bool) (selectors []series.
 		}
 		oldest = min(oldest, m.stored)
 		if m.family.own() {
-			selectors = append(selectors, m.series.Labels)
+			selectors = append(selectors, m.series.Labels())
 		} else {
 			pushed = append(pushed, m)
 		}

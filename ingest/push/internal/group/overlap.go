@@ -138,7 +138,7 @@ func (x *Overlaps) findLocked(g *Group, m *member) (*overlap, int) {
 		return nil, 0
 	}
 	if o.labels == nil {
-		o.labels = slices.Clone(m.series.Labels)
+		o.labels = slices.Clone(m.series.Labels())
 	}
 	return o, o.index(g)
 }

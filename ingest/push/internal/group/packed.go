@@ -149,7 +149,7 @@ func (g *Group) packRest() []byte {
 		}
 		members = append(binary.AppendUvarint(binary.AppendUvarint(members, at), uint64(m.process)), flags)
 		if flags&relabeledFlag != 0 {
-			members = fields.AppendText(members, string(m.pushed.Labels))
+			members = fields.AppendText(members, string(m.pushed.Labels()))
 		}
 	}
 	count := binary.AppendUvarint(nil, uint64(len(positions)-check.OwnSeries))
@@ -207,7 +207,7 @@ func (g *Group) unpack() ([]*member, []*family) {
 		m.found = flags&foundFlag != 0
 		if flags&relabeledFlag != 0 {
 			ls := series.Labels(rest.text())
-			m.pushed = &exposition.Series{Key: g.opts.Hasher.Sum(ls), Labels: ls}
+			m.pushed = exposition.SeriesOf(g.opts.Hasher, ls)
 		}
 		members[i] = m
 	}

@@ -94,7 +94,7 @@ func (g *Group) otherTarget(v *View) series.Labels {
 	if v.keeps(hasher, pushed, stored, g.scope) || v.With(nil).keeps(hasher, pushed, stored, g.scope) {
 		return nil
 	}
-	return stored.Labels
+	return stored.Labels()
 }
 
 // recoverPushedLabels reports whether the loaded members have the labels of another target than that of a view. If so, it finds
@@ -108,7 +108,7 @@ func (g *Group) recoverPushedLabels(v *View) bool {
 		if !m.found {
 			continue
 		}
-		if pushed, err := exposition.NewSeries(g.opts.Hasher, asPushed(m.series.Labels, target, g.Key)); err == nil {
+		if pushed, err := exposition.NewSeries(g.opts.Hasher, asPushed(m.series.Labels(), target, g.Key)); err == nil {
 			m.pushed, m.found = pushed, false
 		}
 	}
@@ -129,7 +129,7 @@ func (g *Group) Retarget(v *View, now int64) (ended []*exposition.Series) {
 	index := g.index()
 	for _, m := range before {
 		ended = append(ended, m.series)
-		s, err := exposition.NewSeries(hasher, asPushed(m.series.Labels, target, g.Key))
+		s, err := exposition.NewSeries(hasher, asPushed(m.series.Labels(), target, g.Key))
 		if err == nil {
 			s, err = v.stored(hasher, s, g.scope)
 		}

@@ -31,14 +31,14 @@ func (g *Group) CheckRivals(p *Push) error {
 		if !g.isNewToList(m) {
 			continue
 		}
-		other, found := rivals.Find(m.pushed.Labels, m.id())
+		other, found := rivals.Find(m.pushed.Labels(), m.id())
 		if !found {
 			continue
 		}
 		g.discard(p)
 
 		// If the keys differ only in empty labels, recording the failure would overwrite the times of the other group.
-		err := fmt.Errorf("%.200s is in the group %.200s, and a series can be in only one: delete that group first", m.pushed.Labels, other)
+		err := fmt.Errorf("%.200s is in the group %.200s, and a series can be in only one: delete that group first", m.pushed.Labels(), other)
 		if ownSeries(g.opts.Hasher, check.PushTime, other).Key == ownSeries(g.opts.Hasher, check.PushTime, g.Key).Key {
 			return err
 		}
@@ -62,8 +62,8 @@ func (g *Group) Contests(rivals *grouping.Rivals) map[grouping.Group]Contest {
 		if !g.stays(m) {
 			continue
 		}
-		if other, found := rivals.Find(m.pushed.Labels, m.id()); found {
-			contests[other] = Contest{Series: append(contests[other].Series, m.id()), Example: m.series.Labels}
+		if other, found := rivals.Find(m.pushed.Labels(), m.id()); found {
+			contests[other] = Contest{Series: append(contests[other].Series, m.id()), Example: m.series.Labels()}
 		}
 	}
 	return contests
@@ -102,7 +102,7 @@ func (g *Group) endMarker(b *exposition.Batch) func(m *member, t int64) {
 			}
 		}
 		if rivals != nil {
-			if _, found := rivals.Find(m.pushed.Labels, m.id()); found {
+			if _, found := rivals.Find(m.pushed.Labels(), m.id()); found {
 				return
 			}
 		}

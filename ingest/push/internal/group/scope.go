@@ -22,7 +22,7 @@ func (g *Group) Within(s *scope.Scope) bool {
 		return true
 	}
 	return !slices.ContainsFunc(g.allMembers(), func(m *member) bool {
-		return !contains(s, m.series.Labels) || !contains(s, m.pushed.Labels)
+		return !contains(s, m.series.Labels()) || !contains(s, m.pushed.Labels())
 	})
 }
 

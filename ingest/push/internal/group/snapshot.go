@@ -63,7 +63,7 @@ func (g *Group) Snapshot(leftOut bool) *Snapshot {
 	for _, m := range members {
 		shown := m.family.metadata
 		if misfits[m.family] {
-			shown = unique.Make(metadata{string(m.pushed.Labels.Get(model.MetricNameLabel)), check.Kind{Type: dto.MetricType_UNTYPED}})
+			shown = unique.Make(metadata{string(m.pushed.Labels().Get(model.MetricNameLabel)), check.Kind{Type: dto.MetricType_UNTYPED}})
 		}
 		f := families[shown]
 		if f == nil {
@@ -74,7 +74,7 @@ func (g *Group) Snapshot(leftOut bool) *Snapshot {
 			families[shown] = f
 		}
 		snapshot.Series = append(snapshot.Series, Series{
-			Pushed: m.pushed.Labels, Stored: m.series.Labels, Family: f,
+			Pushed: m.pushed.Labels(), Stored: m.series.Labels(), Family: f,
 			T: m.stored, Value: m.value, Histogram: m.native.float(), Superseded: m.superseded,
 		})
 	}

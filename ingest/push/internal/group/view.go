@@ -96,15 +96,15 @@ func (v *View) outcome(h *ingest.Hasher, pushed *exposition.Series, sc *scope.Sc
 		return s, relabeling.Kept, err
 	}
 	var scratch relabeling.Scratch
-	switch changed, rule := v.rules.Apply(s.Labels, &scratch); {
+	switch changed, rule := v.rules.Apply(s.Labels(), &scratch); {
 	case rule != relabeling.Kept:
 		return nil, rule, nil
 	case changed == nil:
 	case !contains(sc, changed):
-		return nil, rule, outOfScope(pushed.Labels, fmt.Errorf("the user may only write series that match %s, also after receive_relabel_configs", sc))
+		return nil, rule, outOfScope(pushed.Labels(), fmt.Errorf("the user may only write series that match %s, also after receive_relabel_configs", sc))
 	default:
 		if s, err = exposition.NewSeries(h, changed.Labels(new(labels.ScratchBuilder))); err != nil {
-			return nil, rule, fmt.Errorf("%s, after receive_relabel_configs: %w", pushed.Labels, err)
+			return nil, rule, fmt.Errorf("%s, after receive_relabel_configs: %w", pushed.Labels(), err)
 		}
 	}
 	return s, relabeling.Kept, nil
@@ -112,17 +112,17 @@ func (v *View) outcome(h *ingest.Hasher, pushed *exposition.Series, sc *scope.Sc
 
 // scraped is stored without the view's rules.
 func (v *View) scraped(h *ingest.Hasher, pushed *exposition.Series, sc *scope.Scope) (*exposition.Series, error) {
-	if sc != nil && !contains(sc, pushed.Labels) {
-		return nil, outOfScope(pushed.Labels, fmt.Errorf("the user may only write series that match %s", sc))
+	if sc != nil && !contains(sc, pushed.Labels()) {
+		return nil, outOfScope(pushed.Labels(), fmt.Errorf("the user may only write series that match %s", sc))
 	}
 	if v.keepsLabels() {
 		return pushed, nil
 	}
 	own := labels.NewScratchBuilder(16)
-	for name, value := range pushed.Labels.All() {
+	for name, value := range pushed.Labels().All() {
 		own.Add(string(name), string(value))
 	}
-	if pushed.Labels.Get(model.InstanceLabel) == nil {
+	if pushed.Labels().Get(model.InstanceLabel) == nil {
 		own.Add(model.InstanceLabel, "") // As a Pushgateway shows it, so that the target's does not take its place.
 		own.Sort()
 	}
@@ -144,12 +144,12 @@ func (v *View) scraped(h *ingest.Hasher, pushed *exposition.Series, sc *scope.Sc
 		})
 		var err error
 		if ls, err = sc.ForceLabels(b.Labels()); err != nil {
-			return nil, outOfScope(pushed.Labels, fmt.Errorf("%w, also after the relabelling of the push port's scrape job", err))
+			return nil, outOfScope(pushed.Labels(), fmt.Errorf("%w, also after the relabelling of the push port's scrape job", err))
 		}
 	}
 	s, err := exposition.NewSeries(h, ls)
 	if err != nil {
-		return nil, fmt.Errorf("%s, as job %q has it: %w", pushed.Labels, v.target.Config.JobName, err)
+		return nil, fmt.Errorf("%s, as job %q has it: %w", pushed.Labels(), v.target.Config.JobName, err)
 	}
 	return s, nil
 }
@@ -160,7 +160,7 @@ func (v *View) pushed(h *ingest.Hasher, stored *exposition.Series, sc *scope.Sco
 		return stored
 	}
 	scratch := labels.NewScratchBuilder(16)
-	own := stored.Labels.Labels(&scratch)
+	own := stored.Labels().Labels(&scratch)
 	b := labels.NewBuilder(own)
 	v.target.Public.Range(func(l labels.Label) {
 		if own.Get(l.Name) == l.Value && !sc.Labels().Has(l.Name) {
@@ -168,7 +168,7 @@ func (v *View) pushed(h *ingest.Hasher, stored *exposition.Series, sc *scope.Sco
 			b.Del(model.ExportedLabelPrefix + l.Name)
 		}
 	})
-	if s, err := exposition.NewSeries(h, b.Labels()); err == nil && contains(sc, s.Labels) {
+	if s, err := exposition.NewSeries(h, b.Labels()); err == nil && contains(sc, s.Labels()) {
 		return s
 	}
 	return stored
