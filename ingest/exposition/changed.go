@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"math"
 	"slices"
+
+	"github.com/barograph-db/barograph/ingest"
 )
 
 // changed reads a text that differs from the last one, and saves it for the next Read. It compares each line with the
@@ -22,12 +24,12 @@ func (r *Reader) changed(f format, body []byte) (ok bool) {
 			return false
 		}
 	}
-	if !r.size.add(2 * len(body)) { // for this text and the last one
+	if !r.size.add(2 * len(body)) { // Whatever is kept of this text and the last one is no larger than they are.
 		return false
 	}
 	r.known.need(r)
 	r.spare.begin(f)
-	r.spare.bytes = slices.Grow(r.spare.bytes, len(body))
+	r.spare.growLike(&r.text)
 	c := cursor{r: r, last: &r.text, next: &r.spare, body: body}
 	if r.text.format != f {
 		c.last = &text{}
@@ -37,9 +39,17 @@ func (r *Reader) changed(f format, body []byte) (ok bool) {
 			return false
 		}
 	}
-	r.spare.bytes = append(r.spare.bytes, end...)
+	r.spare.comments = append(r.spare.comments, end...)
 	r.remember()
 	return true
+}
+
+// growLike makes room in an empty text for as much as last has, since most of a changed text is usually the same.
+func (t *text) growLike(last *text) {
+	t.comments = slices.Grow(t.comments, len(last.comments))
+	t.lines = slices.Grow(t.lines, len(last.lines))
+	t.series = slices.Grow(t.series, len(last.series))
+	t.textKeys = slices.Grow(t.textKeys, len(last.textKeys))
 }
 
 // remember makes spare the text that the next one is compared with.
@@ -71,47 +81,60 @@ type cursor struct {
 	expected   int // the line of the last text that should come next
 }
 
-// line reads up to the next value and the value itself, or the comments at the end of the text.
-func (c *cursor) line() bool {
-	from := c.at
-	s, b, ok := c.repeated()
-	if !ok {
-		c.at = from
-		if b, ok = c.comments(); !ok {
-			return false
-		}
-		if c.at == len(c.body) {
-			c.next.bytes = append(c.next.bytes, c.body[from:]...)
-			return true
-		}
-		if s, ok = c.series(); !ok {
-			return false
-		}
-	}
-	return c.value(from, s, b)
+// lineStart is the part of a line before its value.
+type lineStart struct {
+	comments []byte
+	block    *block // nil if there are no comments
+
+	series  *Series // nil if it is dropped
+	textKey ingest.Key
+	length  uint32 // of the series' text
 }
 
-// repeated reports whether the text continues with the expected line, and skips it.
-func (c *cursor) repeated() (s *Series, b *block, ok bool) {
-	if c.expected >= len(c.last.lines) {
-		return nil, nil, false
+// line reads up to the next value and the value itself, or the comments at the end of the text.
+func (c *cursor) line() bool {
+	var start lineStart
+	if c.repeated(&start) {
+		return c.value(&start)
 	}
-	l := &c.last.lines[c.expected]
-	was := c.last.bytes[c.last.starts(c.expected):l.end]
-	if !bytes.HasPrefix(c.body[c.at:], was) {
-		return nil, nil, false
+
+	from := c.at
+	block, ok := c.comments()
+	if !ok {
+		return false
 	}
+	start.comments, start.block = c.body[from:c.at], block
+	if c.at == len(c.body) {
+		c.next.comments = append(c.next.comments, start.comments...)
+		return true
+	}
+	return c.series(&start) && c.value(&start)
+}
+
+// repeated reports whether the text continues with the expected line. If so, it skips to the value and sets start.
+func (c *cursor) repeated(start *lineStart) bool {
+	last, i := c.last, c.expected
+	if i >= len(last.lines) {
+		return false
+	}
+	valueAt, ok := c.r.matchLine(last, i, c.body, c.at)
+	if !ok {
+		return false
+	}
+
+	l := &last.lines[i]
 	if l.block > 0 {
-		b = c.last.blocks[l.block-1]
-		c.r.apply(b)
+		start.comments, start.block = last.commentsOf(i), last.blocks[l.block-1]
+		c.r.apply(start.block)
 	}
 	if c.r.kind != l.kind {
-		return nil, nil, false
+		return false
 	}
-	s = c.last.series[c.expected]
-	c.at += len(was)
+
+	start.series, start.textKey, start.length = last.series[i], last.textKeys[i], l.length
+	c.at = valueAt
 	c.expected++
-	return s, b, true
+	return true
 }
 
 // comments reads comments and empty lines.
@@ -138,30 +161,28 @@ func commentsEnd(b []byte, i int) int {
 	return i
 }
 
-// series reads the text of a series and the blanks after it.
-func (c *cursor) series() (s *Series, ok bool) {
+// series reads the text of a series and the blanks after it, and adds the series to start.
+func (c *cursor) series(start *lineStart) bool {
 	end := seriesEnd(c.body, c.at)
 	if end == 0 {
-		return nil, false
+		return false
 	}
-	if s, ok = c.r.lookup(c.next.format, c.body[c.at:end]); !ok {
-		return nil, false
+	text := c.body[c.at:end]
+	key := c.r.textKey(c.r.kind, text)
+	s, ok := c.r.lookup(c.next.format, key, text)
+	if !ok {
+		return false
 	}
+	start.series, start.textKey, start.length = s, key, uint32(len(text))
+
 	if s != nil && int(s.line) < len(c.last.series) && c.last.series[s.line] == s {
 		c.expected = int(s.line) + 1
 	} else if s == nil && c.expected < len(c.last.series) && c.last.series[c.expected] == nil {
 		c.expected++ // Dropped series are often next to each other.
 	}
-	switch {
-	case c.next.format == promText:
-		end = blanks(c.body, end)
-	case end < len(c.body) && c.body[end] == ' ':
-		end++
-	default:
-		return nil, false
-	}
-	c.at = end
-	return s, true
+
+	c.at, ok = valueStart(c.next.format, c.body, end) // The body ends with a newline, so the series' text ends before it.
+	return ok
 }
 
 // seriesEnd returns the end of the series' text that begins at i, or 0 if there is no end.
@@ -196,16 +217,17 @@ func bracesEnd(b []byte, i int) int {
 	return 0
 }
 
-// value reads a value and the rest of its line, which begins at from.
-func (c *cursor) value(from int, s *Series, b *block) bool {
-	r, next := c.r, c.next
-	l := line{kind: r.kind}
-	next.bytes = append(next.bytes, c.body[from:c.at]...)
-	l.end = uint32(len(next.bytes))
-	if b != nil {
-		next.blocks = append(next.blocks, b)
+// value reads a value and the rest of its line.
+func (c *cursor) value(start *lineStart) bool {
+	r, next, s := c.r, c.next, start.series
+	l := line{length: start.length, kind: r.kind}
+	if start.block != nil {
+		next.comments = append(next.comments, start.comments...)
+		next.blocks = append(next.blocks, start.block)
 		l.block = uint32(len(next.blocks))
 	}
+	l.end = uint32(len(next.comments))
+
 	v, end, ok := number(c.body, c.at)
 	if !ok {
 		return false
@@ -225,6 +247,7 @@ func (c *cursor) value(from int, s *Series, b *block) bool {
 		}
 	}
 	next.lines, next.series = append(next.lines, l), append(next.series, s)
+	next.textKeys = append(next.textKeys, start.textKey)
 	return true
 }
 

@@ -49,7 +49,7 @@ func (r *Reader) spared() {
 		r.known, r.spare, r.next.series, r.next.native = index{}, text{}, nil, nil
 		r.out.Metadata, r.out.Gone = nil, nil
 		t := &r.text
-		t.bytes, t.lines, t.series = fitting(t.bytes), fitting(t.lines), fitting(t.series)
+		t.comments, t.lines, t.series, t.textKeys = fitting(t.comments), fitting(t.lines), fitting(t.series), fitting(t.textKeys)
 		t.blocks = nil
 		if all := r.families.pack(); all != nil {
 			r.all.Store(&all)
@@ -83,13 +83,11 @@ func (x *index) need(r *Reader) {
 	}
 	for i := range t.lines {
 		l := &t.lines[i]
-		b := t.bytes[t.starts(i):l.end]
-		at := commentsEnd(b, 0)
 		if l.block > 0 { // The metadata of the block were freed.
-			t.blocks = append(t.blocks, r.block(t.format, b[:at]))
+			t.blocks = append(t.blocks, r.block(t.format, t.commentsOf(i)))
 			l.block = uint32(len(t.blocks))
 		}
-		x.texts[r.textKey(l.kind, b[at:seriesEnd(b, at)])] = &piece{series: t.series[i], read: r.good}
+		x.texts[t.textKeys[i]] = &piece{series: t.series[i], read: r.good}
 	}
 }
 
@@ -123,10 +121,9 @@ func (r *Reader) textKey(kind metricType, text []byte) ingest.Key {
 	return k
 }
 
-// lookup returns the series for a text; nil if it is dropped. ok is false if the text is invalid, or if only
-// Prometheus' parsers can read it.
-func (r *Reader) lookup(f format, text []byte) (s *Series, ok bool) {
-	k := r.textKey(r.kind, text)
+// lookup returns the series for a text with the textKey k; nil if it is dropped. ok is false if the text is invalid, or if
+// only Prometheus' parsers can read it.
+func (r *Reader) lookup(f format, k ingest.Key, text []byte) (s *Series, ok bool) {
 	if p := r.known.texts[k]; p != nil {
 		p.read = r.read
 		return p.series, true
@@ -173,8 +170,9 @@ func (r *Reader) simple(b []byte) bool {
 	if i == 0 {
 		return false
 	}
+	text := string(b) // All names and values are parts of this one copy.
 	r.scratch.Reset()
-	r.scratch.Add(model.MetricNameLabel, string(b[:i]))
+	r.scratch.Add(model.MetricNameLabel, text[:i])
 	if i == len(b) {
 		return true
 	}
@@ -186,8 +184,9 @@ func (r *Reader) simple(b []byte) bool {
 		if end == 0 || bytes.IndexByte(value, '\\') >= 0 || !utf8.Valid(value) {
 			return false
 		}
-		n := string(name)
-		r.scratch.Add(n, normal(r.kind, n, string(value)))
+		closingQuote := end - 1
+		n, v := text[i:i+len(name)], text[closingQuote-len(value):closingQuote]
+		r.scratch.Add(n, normal(r.kind, n, v))
 		if i = end; b[i] == ',' {
 			i++
 		} else if b[i] != '}' {

@@ -15,6 +15,8 @@ const (
 	indexBytes    = 60  // the entry of a Series in the index
 	metadataBytes = 150 // a line of metadata
 	exemplarBytes = 200
+	// steadyLineBytes is lineBytes once the index is freed.
+	steadyLineBytes = 56
 	// pieceFactor times the length of a line or of a protobuf metric is the most that a parser needs for it.
 	pieceFactor = 32
 	// sizeStep is how much memory is reserved at once. It is also the length from which pieceFactor matters.
@@ -93,7 +95,7 @@ func histogramBytes(h *histogram.Histogram, fh *histogram.FloatHistogram) int {
 
 // steadyBytes returns the memory of a Reader that has freed its index.
 func (r *Reader) steadyBytes() int {
-	n := r.size.base + len(r.text.bytes) + lineBytes/2*len(r.text.lines)
+	n := r.size.base + len(r.text.comments) + steadyLineBytes*len(r.text.lines)
 	for _, list := range [][]*Series{r.series, r.native} {
 		for _, s := range list {
 			n += seriesBytes + len(s.Labels())
@@ -112,7 +114,7 @@ func (r *Reader) steadyBytes() int {
 // sources, and save little work.
 func (r *Reader) dropPaddedText() {
 	const maxBytesPerSample = 2 << 10
-	if r.size.reserve != nil && len(r.text.bytes) > maxScratch+maxBytesPerSample*len(r.text.lines) {
+	if r.size.reserve != nil && len(r.text.comments) > maxScratch+maxBytesPerSample*len(r.text.lines) {
 		r.text, r.spare, r.known = text{}, text{}, index{}
 		r.size.kept = r.steadyBytes()
 	}

@@ -90,6 +90,6 @@ func TestPaddedTextIsNotKept(t *testing.T) {
 		require.Equal(t, []float64{1}, s.Values)
 		require.Equal(t, i > 0, s.Same)
 		require.Less(t, r.Bytes(), 1000)
-		require.Zero(t, cap(r.text.bytes)+cap(r.spare.bytes))
+		require.Zero(t, cap(r.text.comments)+cap(r.spare.comments))
 	}
 }

@@ -1,6 +1,12 @@
 package exposition
 
-import "github.com/prometheus/common/model"
+import (
+	"bytes"
+
+	"github.com/prometheus/common/model"
+
+	"github.com/barograph-db/barograph/ingest"
+)
 
 // Exporters send the same lines in the same order, and only the values change. So a text is compared with the previous
 // one, up to each value:
@@ -9,24 +15,29 @@ import "github.com/prometheus/common/model"
 //	└──────────── line 0 ────────────┘ └─ line 1 ─┘ └ tail ┘
 //
 // Then only numbers are parsed. If the texts differ, each piece of the text is looked up (changed.go).
+//
+// Most of a text is the text of its series, whose labels the Reader has already. So that part of a line is not kept, and
+// is compared by its length and its hash.
 
-// text is the last text of a source without its values.
+// text is what a Reader remembers of the last text of a source.
 type text struct {
-	format format
-	bytes  []byte // all lines and the tail
-	lines  []line
-	series []*Series // series of each line; nil if it is dropped
-	blocks []*block  // blocks of comments before lines
-	keys   []protoKey
-	twice  bool // a series has several samples, some with timestamps, so timestamps may be equal
+	format   format
+	comments []byte // the comments of all lines, and the tail
+	lines    []line
+	series   []*Series    // series of each line; nil if it is dropped
+	textKeys []ingest.Key // textKey of the series in each line; empty for protobuf
+	blocks   []*block     // blocks of comments before lines
+	keys     []protoKey
+	twice    bool // a series has several samples, some with timestamps, so timestamps may be equal
 }
 
 // line is everything before a value: comments, the series, and blanks.
 type line struct {
-	end   uint32 // end in text.bytes; the line begins at the end of the previous one
-	block uint32 // index in text.blocks plus 1; 0: there are no comments
-	kind  metricType
-	flags lineFlags
+	end    uint32 // end of its comments in text.comments; they begin at the end of the previous line's
+	block  uint32 // index in text.blocks plus 1; 0: there are no comments
+	length uint32 // of the series' text
+	kind   metricType
+	flags  lineFlags
 }
 
 type lineFlags uint8
@@ -58,15 +69,49 @@ func typeOf(t string) metricType {
 func (t *text) begin(f format) {
 	clear(t.series)
 	clear(t.blocks)
-	*t = text{format: f, bytes: t.bytes[:0], lines: t.lines[:0], series: t.series[:0], blocks: t.blocks[:0], keys: t.keys[:0]}
+	*t = text{
+		format: f, comments: t.comments[:0], lines: t.lines[:0], series: t.series[:0],
+		textKeys: t.textKeys[:0], blocks: t.blocks[:0], keys: t.keys[:0],
+	}
 }
 
-// starts returns the beginning of line i.
-func (t *text) starts(i int) int {
+// commentsStart returns where the comments of line i begin. The tail begins after the last line.
+func (t *text) commentsStart(i int) uint32 {
 	if i == 0 {
 		return 0
 	}
-	return int(t.lines[i-1].end)
+	return t.lines[i-1].end
+}
+
+// commentsOf returns the comments of line i.
+func (t *text) commentsOf(i int) []byte { return t.comments[t.commentsStart(i):t.lines[i].end] }
+
+// matchLine reports whether body continues at a position with line i of t, and returns the position of its value.
+func (r *Reader) matchLine(t *text, i int, body []byte, at int) (valueAt int, ok bool) {
+	l := &t.lines[i]
+	if l.block > 0 {
+		comments := t.commentsOf(i)
+		if !bytes.HasPrefix(body[at:], comments) {
+			return 0, false
+		}
+		at += len(comments)
+	}
+
+	end := at + int(l.length)
+	if end >= len(body) || r.textKey(l.kind, body[at:end]) != t.textKeys[i] {
+		return 0, false
+	}
+	return valueStart(t.format, body, end)
+}
+
+// valueStart skips the blanks after the text of a series, which ends at a position before the end of body. ok is false if
+// the format requires blanks there, and there are none.
+func valueStart(f format, body []byte, end int) (valueAt int, ok bool) {
+	if f == openMetrics {
+		return end + 1, body[end] == ' '
+	}
+	valueAt = blanks(body, end)
+	return valueAt, valueAt > end || body[end-1] == '}'
 }
 
 // same reads a text if it differs from the last one only in its values, and reports whether it does.
@@ -79,15 +124,14 @@ func (r *Reader) same(body []byte) bool {
 		return r.sameProto(body)
 	}
 	values := o.Values
-	at, from := 0, 0
+	at := 0
 	for i := range t.lines {
 		l := &t.lines[i]
-		to := at + int(l.end) - from
-		if to >= len(body) || string(body[at:to]) != string(t.bytes[from:l.end]) {
+		valueAt, ok := r.matchLine(t, i, body, at)
+		if !ok {
 			return false
 		}
-		from = int(l.end)
-		v, end, ok := number(body, to)
+		v, end, ok := number(body, valueAt)
 		if !ok || end >= len(body) {
 			return false
 		}
@@ -110,7 +154,8 @@ func (r *Reader) same(body []byte) bool {
 			r.addExemplars(t.series[i], rest.time, false, r.exemplars.take)
 		}
 	}
-	if string(body[at:]) != string(t.bytes[from:]) {
+	tail := t.comments[t.commentsStart(len(t.lines)):]
+	if !bytes.Equal(body[at:], tail) {
 		return false
 	}
 	if len(o.Times) > 0 {
