@@ -14,6 +14,7 @@ import (
 type budget struct {
 	limit int64
 	waits prometheus.Counter
+	spare spare // counts against the limit only as far as a response is expected to fill it
 
 	mu struct {
 		sync.Mutex

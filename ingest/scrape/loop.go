@@ -202,6 +202,10 @@ func (s *Scraper) read(ctx context.Context, v visit, reader *exposition.Reader) 
 	o.exposed, o.kept, o.added = o.samples.Exposed, o.samples.Kept, o.samples.Added
 	s.metrics.samples.Add(float64(o.kept))
 	s.metrics.duplicates.Add(float64(o.samples.Duplicates))
+	if o.err == nil { // A target that is refused for its size must not keep memory.
+		answer.expectAgain()
+		text.expectAgain()
+	}
 	return o
 }
 
