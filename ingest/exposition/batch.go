@@ -100,6 +100,7 @@ func (b *Batch) AddAll(s *Samples, t int64) {
 		c.Starts = pad(c.Starts, len(c.Times)+len(s.Values))
 	}
 	b.floats, c.Values = append(b.floats, s.Series...), append(c.Values, s.Values...)
+	c.Times = slices.Grow(c.Times, len(s.Values))
 	if len(s.Times) > 0 {
 		for _, own := range s.Times {
 			c.Times = append(c.Times, at(own))
@@ -122,6 +123,9 @@ func (b *Batch) AddAll(s *Samples, t int64) {
 
 // Len returns the number of samples.
 func (b *Batch) Len() int { return b.batch.Samples() }
+
+// Cap returns the number of samples for which the batch has memory.
+func (b *Batch) Cap() int { return cap(b.batch.Times) + cap(b.batch.Histograms) }
 
 // Empty reports whether there is nothing to append.
 func (b *Batch) Empty() bool { return b.Len()+len(b.exemplars)+len(b.batch.Metadata) == 0 }
@@ -252,40 +256,46 @@ func (b *Batch) addRuns(list []*Series, r *ingest.Run, span *ingest.Span, of uin
 
 // AppendPairs implements ingest.Labeler.
 func (b *Batch) AppendPairs(dst []series.Pair, run int) ([]series.Pair, error) {
-	for name, value := range b.labels(run).All() {
-		dst = append(dst, series.Pair{Name: name, Value: value})
+	s, set := b.seriesOf(run)
+	if s == nil {
+		return appendPairs(dst, set), nil
 	}
-	return dst, nil
+	return s.appendPairs(dst), nil
 }
 
 // AppendPlain implements ingest.PlainLabeler. The labels of a Series have the right encoding already.
 func (b *Batch) AppendPlain(dst []byte, run int) (_ []byte, ok bool) {
-	set := b.labels(run)
-	if len(set) > cap(dst)-len(dst) {
-		return dst, false
+	free := cap(dst) - len(dst)
+	s, set := b.seriesOf(run)
+	switch {
+	case s != nil && s.labelBytes() <= free:
+		return s.AppendLabels(dst), true
+	case s == nil && len(set) <= free:
+		return append(dst, set...), true
 	}
-	return append(dst, set...), true
+	return dst, false
 }
 
-// labels returns the labels of a run.
-func (b *Batch) labels(run int) series.Labels {
+// seriesOf returns the series of a run. A run of a column has none, so it returns nil and the labels.
+func (b *Batch) seriesOf(run int) (*Series, series.Labels) {
 	if floats := len(b.batch.Times); run >= floats {
-		if run -= floats; run < len(b.histograms) {
-			return b.histograms[run].Labels()
+		run -= floats
+		if run < len(b.histograms) {
+			return b.histograms[run], nil
 		}
-		return b.exemplars[run-len(b.histograms)].Labels()
+		return b.exemplars[run-len(b.histograms)], nil
 	}
 	next := sort.Search(len(b.columns), func(i int) bool { return b.columns[i].from > run })
 	if next == 0 {
-		return b.floats[run].Labels()
+		return b.floats[run], nil
 	}
 	p := &b.columns[next-1]
 	at := run - p.from
 	if n := p.column.Len(); at >= n {
-		return b.floats[p.before+at-n].Labels()
+		return b.floats[p.before+at-n], nil
 	}
 	if b.opened.column != p.column {
 		b.opened.column, b.opened.sets = p.column, p.column.sets()
 	}
-	return b.opened.sets[at]
+	return nil, b.opened.sets[at]
 }

@@ -24,12 +24,12 @@ func (r *Reader) changed(f format, body []byte) (ok bool) {
 			return false
 		}
 	}
-	if !r.size.add(2 * len(body)) { // Whatever is kept of this text and the last one is no larger than they are.
+	if !r.size.add(2 * len(body)) { // This covers the comments and labels of this text and the last one.
 		return false
 	}
 	r.known.need(r)
 	r.spare.begin(f)
-	r.spare.growLike(&r.text)
+	r.makeRoom(body)
 	c := cursor{r: r, last: &r.text, next: &r.spare, body: body}
 	if r.text.format != f {
 		c.last = &text{}
@@ -44,12 +44,17 @@ func (r *Reader) changed(f format, body []byte) (ok bool) {
 	return true
 }
 
-// growLike makes room in an empty text for as much as last has, since most of a changed text is usually the same.
-func (t *text) growLike(last *text) {
-	t.comments = slices.Grow(t.comments, len(last.comments))
-	t.lines = slices.Grow(t.lines, len(last.lines))
-	t.series = slices.Grow(t.series, len(last.series))
-	t.textKeys = slices.Grow(t.textKeys, len(last.textKeys))
+// makeRoom sizes the empty columns for a text, since growing them line by line would leave four times their size as garbage.
+func (r *Reader) makeRoom(body []byte) {
+	// Most of a changed text is usually the same. The lines of a large first text are counted, but only as many as fit into
+	// the memory that the estimate has for the text: they may all be empty.
+	lines := len(r.text.lines)
+	if lines == 0 && len(body) > maxScratch {
+		lines = min(bytes.Count(body, []byte("\n")), 2*len(body)/steadyLineBytes)
+	}
+
+	t := &r.spare
+	t.lines, t.series, t.textKeys = slices.Grow(t.lines, lines), slices.Grow(t.series, lines), slices.Grow(t.textKeys, lines)
 }
 
 // remember makes spare the text that the next one is compared with.
@@ -99,11 +104,11 @@ func (c *cursor) line() bool {
 	}
 
 	from := c.at
-	block, ok := c.comments()
+	b, ok := c.comments()
 	if !ok {
 		return false
 	}
-	start.comments, start.block = c.body[from:c.at], block
+	start.comments, start.block = c.body[from:c.at], b
 	if c.at == len(c.body) {
 		c.next.comments = append(c.next.comments, start.comments...)
 		return true

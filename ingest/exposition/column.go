@@ -24,7 +24,7 @@ func NewColumn(list []*Series) *Column {
 	c := &Column{keys: make([]ingest.Key, len(list)), refs: make([]series.Ref, len(list))}
 	size := 0
 	for _, s := range list {
-		size += binary.MaxVarintLen32 + len(s.Labels())
+		size += binary.MaxVarintLen32 + s.labelBytes()
 		if c.refsOf == 0 {
 			c.refsOf = s.refOf.Load()
 		}
@@ -32,7 +32,7 @@ func NewColumn(list []*Series) *Column {
 	text := make([]byte, 0, size)
 	for i, s := range list {
 		c.keys[i], c.refs[i] = s.Key, s.known(c.refsOf)
-		text = append(binary.AppendUvarint(text, uint64(len(s.Labels()))), s.Labels()...)
+		text = s.AppendLabels(binary.AppendUvarint(text, uint64(s.labelBytes())))
 	}
 	c.labels = fitting(s2.Encode(nil, text))
 	return c

@@ -3,6 +3,7 @@ package exposition
 import (
 	"cmp"
 	"encoding/binary"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -155,6 +156,15 @@ func (x *exemplars) prune(good uint32, most int) {
 			delete(x.last, s)
 		}
 	}
+}
+
+// forgetOldTables forgets the exemplars of series that were left behind in a table other than the current one. No Read returns
+// these series again, and each could keep a whole table in memory.
+func (x *exemplars) forgetOldTables(current *labelTable) {
+	maps.DeleteFunc(x.last, func(s *Series, _ lastExemplars) bool {
+		table := s.table.Load()
+		return table != nil && table != current
+	})
 }
 
 // exemplarLabels returns the labels in the form in which they are stored. It returns false for invalid text and for

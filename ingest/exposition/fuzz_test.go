@@ -30,7 +30,7 @@ func FuzzRead(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, first, second []byte, kind uint8) {
 		h := ingest.NewHasher()
-		fast, plain := NewReader(h, &Rules{}), NewReader(h, &Rules{})
+		fast, plain := NewReader(h, &Rules{ShareLabels: true}), NewReader(h, &Rules{})
 		plain.plain = true
 		contentType := types[int(kind)%len(types)]
 		for _, body := range [][]byte{first, first, second} {

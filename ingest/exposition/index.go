@@ -51,6 +51,7 @@ func (r *Reader) spared() {
 		t := &r.text
 		t.comments, t.lines, t.series, t.textKeys = fitting(t.comments), fitting(t.lines), fitting(t.series), fitting(t.textKeys)
 		t.blocks = nil
+		r.trimDictionary()
 		if all := r.families.pack(); all != nil {
 			r.all.Store(&all)
 		}
@@ -112,6 +113,7 @@ func (r *Reader) prune() {
 			delete(x.series, k)
 		}
 	}
+	r.trimDictionary()
 }
 
 // textKey returns the key of a series' text. It includes the metric type, since the labels depend on that.
@@ -140,11 +142,12 @@ func (r *Reader) lookup(f format, k ingest.Key, text []byte) (s *Series, ok bool
 	return s, true
 }
 
-// labels parses the text of a series.
+// labels parses the text of a series. The result is valid until the next call.
 func (r *Reader) labels(f format, text []byte) (ls labels.Labels, ok bool) {
 	if r.simple(text) {
 		r.scratch.Sort()
-		return r.scratch.Labels(), true
+		r.scratch.Overwrite(&ls)
+		return ls, true
 	}
 	// Leave escapes and quoted names to the parsers, which read a text of this line only.
 	types := [...]string{otherType: "", histogramType: "# TYPE a histogram\n", summaryType: "# TYPE a summary\n"}

@@ -53,8 +53,16 @@ func TestLabelsAreForwardedWithoutParsing(t *testing.T) {
 		want = append(want, string(set))
 	}
 
+	shared, sharedSets := podText(0, 3)
+	samples, err := newSharingReader().Read(shared, openMetricsType)
+	require.NoError(t, err)
+	b.AddAll(samples, 1000)
+	for _, set := range sharedSets {
+		want = append(want, string(set))
+	}
+
 	var node forwardingNode
-	_, err := b.Append(t.Context(), &node)
+	_, err = b.Append(t.Context(), &node)
 	require.NoError(t, err)
 	require.Equal(t, want, node.forwarded)
 	require.Equal(t, 2, node.general, "the first series, for which the Writer has no memory yet, and the long name")

@@ -187,7 +187,9 @@ func TestReadsAsTheParsersDo(t *testing.T) {
 			rules.LabelLimit = 4
 		}
 		h := ingest.NewHasher()
-		fast, plain := NewReader(h, &rules), NewReader(h, &rules)
+		fastRules := rules
+		fastRules.ShareLabels = seed%8 >= 4
+		fast, plain := NewReader(h, &fastRules), NewReader(h, &rules)
 		plain.plain = true
 		for range 5 {
 			s.families = append(s.families, s.family())
@@ -202,7 +204,7 @@ func TestReadsAsTheParsersDo(t *testing.T) {
 				body = ""
 			}
 			if s.chance(40) {
-				fast.SetRules(&rules)
+				fast.SetRules(&fastRules)
 				plain.SetRules(&rules)
 			}
 			reads := fast.read

@@ -217,7 +217,9 @@ func TestReadsMessagesAsTheParserDoes(t *testing.T) {
 			rules.BucketLimit = 3
 		}
 		h := ingest.NewHasher()
-		fast, plain := NewReader(h, &rules), NewReader(h, &rules)
+		fastRules := rules
+		fastRules.ShareLabels = seed%2 == 1
+		fast, plain := NewReader(h, &fastRules), NewReader(h, &rules)
 		plain.plain = true
 		for range 6 {
 			s.all = append(s.all, s.protoFamily())

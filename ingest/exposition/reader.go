@@ -36,16 +36,17 @@ type Reader struct {
 	// the last type and unit in the text
 	typeName, unit string
 
-	size      size
-	known     index
-	keep      int // number of unused Reads for which the index is kept
-	stamps    map[stamp]struct{}
-	slab      slab
-	set       series.Labels // scratch memory
-	proto     *protoReader  // nil until the source sends protobuf
-	exemplars exemplars
-	families  families
-	all       atomic.Pointer[[]frame.Metadata]
+	size       size
+	known      index
+	keep       int // number of unused Reads for which the index is kept
+	stamps     map[stamp]struct{}
+	slab       slab
+	dictionary dictionary
+	set        series.Labels // scratch memory
+	proto      *protoReader  // nil until the source sends protobuf
+	exemplars  exemplars
+	families   families
+	all        atomic.Pointer[[]frame.Metadata]
 
 	builder *labels.Builder
 	scratch labels.ScratchBuilder
@@ -162,6 +163,7 @@ func (r *Reader) freeScratch() {
 	r.builder, r.scratch = labels.NewBuilder(labels.EmptyLabels()), labels.NewScratchBuilder(16)
 	r.exemplars = exemplars{last: maps.Collect(maps.All(r.exemplars.last)), builder: labels.NewScratchBuilder(4)}
 	r.families.seen, r.families.byName = nil, maps.Collect(maps.All(r.families.byName))
+	r.trimDictionary()
 }
 
 // leave handles an empty text. The Reader still remembers the series for when the source is back.

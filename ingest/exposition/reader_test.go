@@ -303,3 +303,24 @@ func TestBlanksInHelp(t *testing.T) {
 		}
 	}
 }
+
+// A line is only the same as before if its series ends at the same place.
+func TestLineThatBeginsLikeThePreviousOne(t *testing.T) {
+	for _, contentType := range []string{text0, open1} {
+		end := ""
+		if contentType == open1 {
+			end = "# EOF\n"
+		}
+		for _, line := range []string{"a1 5 6", "a1 5", "a15", "a{} 5", "a  5", "a\t5"} {
+			for _, before := range []string{"a 1", "a 1 2"} {
+				fast, plain := newReader(Rules{}), newReader(Rules{})
+				plain.plain = true
+				for _, body := range []string{before + "\n" + end, line + "\n" + end} {
+					got, err := fast.Read([]byte(body), contentType)
+					want, wantErr := plain.Read([]byte(body), contentType)
+					require.Equal(t, want.print(wantErr), got.print(err), "%q after %q", line, before)
+				}
+			}
+		}
+	}
+}

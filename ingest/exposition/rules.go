@@ -18,7 +18,8 @@ import (
 type Rules struct {
 	// Labels changes exposed labels, including __name__, into stored ones, and reports whether to keep the series. b
 	// contains the exposed labels, except those with an empty value. The result must depend only on the exposed labels,
-	// since Labels is called once for each series. If it is nil, labels are stored as they are.
+	// since Labels is called once for each series. It must keep no string of its arguments. If it is nil, labels are stored
+	// as they are.
 	Labels func(exposed labels.Labels, b *labels.Builder) (keep bool)
 	// Parser has the options of Prometheus' parsers. With OpenMetricsSkipSTSeries, start timestamps are read, and
 	// _created is not stored as a series.
@@ -29,6 +30,9 @@ type Rules struct {
 	IgnoreTimestamps bool
 	// TrackTimestamps also returns series with their own timestamps in Samples.Gone (track_timestamps_staleness).
 	TrackTimestamps bool
+	// ShareLabels stores each distinct label of the source once, instead of once for each series. That takes a fraction of
+	// the memory, but makes Series.Labels allocate. It suits callers that only pass the series to a Batch.
+	ShareLabels bool
 
 	SampleLimit      int // maximum number of samples after relabelling
 	LabelLimit       int // maximum number of labels of a series

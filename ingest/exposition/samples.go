@@ -42,7 +42,8 @@ type Histogram struct {
 
 // Normalize normalizes the histogram as the write path will, and reports whether it is valid. Otherwise it adds it to rejected.
 func (h *Histogram) Normalize(maxBuckets int, rejected *ingest.Rejections) bool {
-	return ingest.NormalizeHistogram(series.Sample{H: h.H, FH: h.FH}, maxBuckets, rejected, h.Series.Labels().String)
+	describe := func() string { return h.Series.Labels().String() }
+	return ingest.NormalizeHistogram(series.Sample{H: h.H, FH: h.FH}, maxBuckets, rejected, describe)
 }
 
 // Exemplar is an exemplar of a series. If it has no timestamp, Time is that of the sample, or 0 if the sample has none

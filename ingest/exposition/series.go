@@ -15,18 +15,79 @@ import (
 // Series is a series with its stored labels. Its key and labels never change. While a series is exposed, its Reader
 // always returns the same pointer, so pointers can be compared and kept.
 type Series struct {
-	Key    ingest.Key
-	labels series.Labels
+	Key ingest.Key
+
+	// labels is a series.Labels if table is nil, and otherwise a labelIDs; see dictionary.go.
+	labels []byte
+	table  atomic.Pointer[labelTable]
 
 	// ref is the reference in the write path, and refOf the Writer that has assigned it; see ingest.Batch.
 	ref   atomic.Uint64
 	refOf atomic.Uint32
 
-	mark // belongs to the series' Reader
+	// These belong to the series' Reader, which numbers its Reads. Their order keeps a Series at 96 bytes.
+	read    uint32 // last Read with the series
+	good    uint32 // last successful Read with the series that changed the list of series
+	told    uint32 // last Read that returned the series as Gone
+	line    uint32 // line of the series in the last text
+	added   bool   // the series was not in the last successful text before the Read read
+	timed   bool   // all samples in the Read read had their own timestamps, so the series needs no stale marker
+	lasting bool   // value of timed in the Read good
+	time    int64  // timestamp of its first sample in the Read read
+	newest  int64  // its newest timestamp; see Samples.DropOutOfOrder
 }
 
-// Labels returns the stored labels.
-func (s *Series) Labels() series.Labels { return s.labels }
+// Labels returns the stored labels. It allocates them if the series shares its labels (Rules.ShareLabels).
+func (s *Series) Labels() series.Labels {
+	if s.table.Load() == nil {
+		return s.labels
+	}
+	return s.AppendLabels(make(series.Labels, 0, s.labelBytes()))
+}
+
+// AppendLabels appends the stored labels to dst.
+func (s *Series) AppendLabels(dst series.Labels) series.Labels {
+	table := s.table.Load()
+	if table == nil {
+		return append(dst, s.labels...)
+	}
+	for id := range labelIDs(s.labels).all() {
+		dst = append(dst, table.label(id)...)
+	}
+	return dst
+}
+
+// labelBytes returns the length of Labels.
+func (s *Series) labelBytes() int {
+	if s.table.Load() == nil {
+		return len(s.labels)
+	}
+	return labelIDs(s.labels).size()
+}
+
+// appendPairs appends the stored labels to dst, without copying their bytes.
+func (s *Series) appendPairs(dst []series.Pair) []series.Pair {
+	table := s.table.Load()
+	if table == nil {
+		return appendPairs(dst, s.labels)
+	}
+	for id := range labelIDs(s.labels).all() {
+		dst = appendPairs(dst, table.label(id))
+	}
+	return dst
+}
+
+func appendPairs(dst []series.Pair, set series.Labels) []series.Pair {
+	for name, value := range set.All() {
+		dst = append(dst, series.Pair{Name: name, Value: value})
+	}
+	return dst
+}
+
+// Added reports whether the series was new when the series of its source last changed, so a caller that examines each series
+// once may skip the others. Empty texts and those with an error do not count as a change. Only the goroutine that uses the
+// series' Reader may call it.
+func (s *Series) Added() bool { return s.added }
 
 // known returns the reference that a Writer has assigned to the series; 0 if it has not.
 func (s *Series) known(of uint32) series.Ref {
@@ -44,18 +105,6 @@ func (s *Series) learn(ref series.Ref, of uint32) {
 	if s.refOf.Load() == of && s.ref.Load() != uint64(ref) {
 		s.ref.Store(uint64(ref))
 	}
-}
-
-// mark is the state of a series in its Reader. Reads are numbered.
-type mark struct {
-	read    uint32 // last Read with the series
-	good    uint32 // last successful Read with the series that changed the list of series
-	told    uint32 // last Read that returned the series as Gone
-	line    uint32 // line of the series in the last text
-	time    int64  // timestamp of its first sample in the Read read
-	newest  int64  // its newest timestamp; see Samples.DropOutOfOrder
-	timed   bool   // all samples in that Read had their own timestamps, so the series needs no stale marker
-	lasting bool   // value of timed in the Read good
 }
 
 // slab allocates memory for new series. The series in the first text of a source mostly end together, so they share

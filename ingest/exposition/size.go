@@ -74,12 +74,13 @@ func (s *size) fits(n int) bool {
 	return s.err == nil
 }
 
-// addSample adds a sample of a series, which is nil if it is dropped.
+// addSample adds a sample of a series, which is nil if it is dropped. Shared labels count in full: they may all be distinct,
+// and the write path expands them.
 func (s *size) addSample(of *Series) bool {
 	if of == nil {
 		return s.add(lineBytes)
 	}
-	return s.add(lineBytes + seriesBytes + indexBytes + len(of.Labels()))
+	return s.add(lineBytes + seriesBytes + indexBytes + of.labelBytes())
 }
 
 // histogramBytes returns the memory of a native histogram. Either h or fh is nil.
@@ -95,10 +96,10 @@ func histogramBytes(h *histogram.Histogram, fh *histogram.FloatHistogram) int {
 
 // steadyBytes returns the memory of a Reader that has freed its index.
 func (r *Reader) steadyBytes() int {
-	n := r.size.base + len(r.text.comments) + steadyLineBytes*len(r.text.lines)
+	n := r.size.base + len(r.text.comments) + steadyLineBytes*len(r.text.lines) + r.dictionary.table.bytes()
 	for _, list := range [][]*Series{r.series, r.native} {
 		for _, s := range list {
-			n += seriesBytes + len(s.Labels())
+			n += seriesBytes + len(s.labels)
 		}
 	}
 	for _, m := range r.Metadata() {

@@ -48,13 +48,13 @@ func TestSizeLimit(t *testing.T) {
 		"labels":        {[]byte("m{" + strings.Repeat(`a="",`, limit/10) + "} 1\n"), text, 1},
 		"buckets":       {protowire.AppendBytes(nil, family), proto, 1},
 	} {
-		for _, plain := range []bool{false, true} {
+		for _, way := range []struct{ plain, shareLabels bool }{{false, false}, {false, true}, {true, false}, {true, true}} {
 			value := strings.Repeat("x", c.targetLabel)
-			r := NewReader(ingest.NewHasher(), &Rules{Labels: func(_ labels.Labels, b *labels.Builder) bool {
+			r := NewReader(ingest.NewHasher(), &Rules{ShareLabels: way.shareLabels, Labels: func(_ labels.Labels, b *labels.Builder) bool {
 				b.Set(model.InstanceLabel, value)
 				return true
 			}})
-			r.plain = plain
+			r.plain = way.plain
 			r.SetLimit(func(n int) error {
 				if n > limit {
 					return errLimit

@@ -21,10 +21,16 @@ func (r *Reader) stored(ls labels.Labels) (*Series, error) {
 	r.set = series.FromLabels(r.set[:0], ls)
 	key := r.hasher.Sum(r.set)
 	s := r.known.series[key]
-	if s == nil {
-		s = r.slab.series(key, r.set, len(r.series)+len(r.native) == 0)
-		r.known.series[key] = s
+	if s != nil {
+		return s, nil
 	}
+
+	if r.rules.ShareLabels {
+		s = r.sharingSeries(key, r.set)
+	} else {
+		s = r.slab.series(key, r.set, len(r.series)+len(r.native) == 0)
+	}
+	r.known.series[key] = s
 	return s, nil
 }
 
@@ -33,7 +39,7 @@ func (r *Reader) first(s *Series, t int64) bool {
 	own := t != 0 && !r.rules.TrackTimestamps
 	r.fresh = s.read != r.read && s.good != r.good
 	if s.read != r.read {
-		s.read, s.time, s.timed = r.read, t, own
+		s.read, s.time, s.timed, s.added = r.read, t, own, r.fresh
 		return true
 	}
 	s.timed = s.timed && own

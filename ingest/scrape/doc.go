@@ -32,7 +32,10 @@
 // All limits are shares of the node's memory. A scrape fails if its response exceeds 1/16, compressed or not, if its series
 // need more than 3/16, or if it is large and the series of all targets would need more than half. Scrapes in progress share
 // 1/32 for receiving and 1/32 for parsing, and one at a time may exceed each of these. The others wait, and their timeouts
-// are extended by that time.
+// are extended by that time. For each of the two, one buffer that fits the largest response is kept between scrapes.
+//
+// Between scrapes a target has each of its distinct labels in memory once (exposition.Rules.ShareLabels). Buffered samples and
+// stale markers keep the labels of their series, so they can be stored after the target or the head has dropped those.
 //
 // # Writes
 //

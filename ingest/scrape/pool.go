@@ -179,7 +179,8 @@ func (s *Scraper) plan(p *pool, t *job.Target, before *plan, targets int) *plan 
 func (s *Scraper) rules(t *job.Target) *exposition.Rules {
 	c := t.Config
 	return &exposition.Rules{
-		Labels: t.SampleLabels,
+		Labels:      t.SampleLabels,
+		ShareLabels: true,
 		Parser: textparse.ParserOptions{
 			EnableTypeAndUnitLabels:                 s.opts.TypeAndUnitLabels,
 			IgnoreNativeHistograms:                  !t.NativeHistograms,

@@ -1,10 +1,12 @@
 package scrape
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/exposition"
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 // overLimits describes the series of a target that exceed the node's label limits. The Writer rejects them later, in a batch
@@ -12,29 +14,40 @@ import (
 type overLimits struct {
 	limits  ingest.LabelLimits
 	message string // empty if there are none
+	// allWithin is set if all series of the last response are known to be within the limits. An empty response does not count,
+	// since the Reader compares the next one with the response before it.
+	allWithin bool
 }
 
-// update checks the series of a scrape, unless they and the limits are unchanged.
+// update checks the series of a scrape, unless they and the limits are unchanged. It must see every successful scrape.
 func (o *overLimits) update(s *exposition.Samples, limits ingest.LabelLimits) {
 	if s.Same && limits == o.limits {
 		return
 	}
+	onlyAdded := o.allWithin && limits == o.limits
 	*o = overLimits{limits: limits}
+
 	var first error
+	var set series.Labels
 	over := map[*exposition.Series]bool{}
-	check := func(series *exposition.Series) {
-		if err := limits.Check(series.Labels()); err != nil {
-			if over[series] = true; first == nil {
-				first = err
-			}
+	check := func(one *exposition.Series) {
+		if onlyAdded && !one.Added() {
+			return
+		}
+		set = one.AppendLabels(set[:0])
+		if err := limits.Check(set); err != nil {
+			over[one] = true
+			first = cmp.Or(first, err)
 		}
 	}
-	for _, series := range s.Series {
-		check(series)
+	for _, one := range s.Series {
+		check(one)
 	}
 	for i := range s.Histograms {
 		check(s.Histograms[i].Series)
 	}
+
+	o.allWithin = first == nil && len(s.Series)+len(s.Histograms) > 0
 	if first != nil {
 		o.message = fmt.Sprintf("dropped %d series whose labels exceed barograph.limits, and stored the others; the first: %v", len(over), first)
 	}

@@ -2,6 +2,9 @@ package scrape
 
 import (
 	"fmt"
+	"maps"
+	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -156,6 +159,63 @@ func TestBacklog(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		require.Equal(t, "1@0 2@1 3@2 4@3 5@4", w.store.of("x", "a:1"))
 		w.stop()
+	})
+}
+
+// Buffered samples and stale markers keep their labels while series come and go, a response is rejected, a reload changes the
+// relabeling, and the target is removed.
+func TestBacklogAcrossChurnAndReload(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		// Each pod is exposed twice. There are enough of them for the Reader to forget the old ones several times.
+		const newPods, scrapes, malformed, reloaded = 600, 10, 4, 7
+		var scrape atomic.Int64
+		w := newWorld(t, oneJob)
+		w.target("a:1", exposes(func() string {
+			n := int(scrape.Add(1)) - 1
+			var text strings.Builder
+			for pod := n * newPods; pod < (n+2)*newPods; pod++ {
+				fmt.Fprintf(&text, "x{pod=\"%d\"} %d\n", pod, pod)
+			}
+			if n == malformed {
+				text.WriteString("x{\n")
+			}
+			return text.String()
+		}))
+
+		w.store.fail(errDown)
+		time.Sleep(reloaded * 10 * time.Second)
+		w.apply(withKeys(`metric_relabel_configs: [{source_labels: [pod], target_label: copy}]`))
+		time.Sleep((scrapes - reloaded) * 10 * time.Second)
+		w.apply("[]")
+		time.Sleep(30 * time.Second)
+		require.Empty(t, w.store.names("x"))
+		w.store.fail(nil)
+		time.Sleep(2 * mostPause)
+		w.stop()
+
+		// Every sample is followed by a marker, unless the next scrape has its series too.
+		first := slices.Min(slices.Collect(maps.Keys(w.store.samples[`{__name__="up", instance="a:1", job="j"}`])))
+		want := map[string]map[int64]string{}
+		for n := range scrapes {
+			if n == malformed {
+				continue
+			}
+			at := first + int64(n)*10_000
+			for pod := n * newPods; pod < (n+2)*newPods; pod++ {
+				name := fmt.Sprintf(`{__name__="x", instance="a:1", job="j", pod="%d"}`, pod)
+				if n >= reloaded {
+					name = fmt.Sprintf(`{__name__="x", copy="%d", instance="a:1", job="j", pod="%[1]d"}`, pod)
+				}
+				if want[name] == nil {
+					want[name] = map[int64]string{}
+				}
+				want[name][at], want[name][at+10_000] = strconv.Itoa(pod), "stale"
+			}
+		}
+		require.Len(t, w.store.names("x"), len(want))
+		for name, samples := range want {
+			require.Equal(t, samples, w.store.samples[name], name)
+		}
 	})
 }
 

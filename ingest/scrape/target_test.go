@@ -251,6 +251,35 @@ func TestNodeLabelLimits(t *testing.T) {
 	})
 }
 
+// A series beyond the label limits is also found if it appears later, or returns after an empty or a failed response.
+func TestNodeLabelLimitsOfChangingSeries(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const fine, other, over = "fine 1\n", "other 1\n", `many{a="1",b="2"} 1` + "\n"
+		w := newWorld(t, oneJob, func(o *Options) { o.LabelLimits = func() ingest.LabelLimits { return ingest.LabelLimits{Labels: 4} } })
+		var response atomic.Pointer[string]
+		w.target("a:1", exposes(func() string { return *response.Load() }))
+
+		for i, step := range []struct {
+			response string
+			dropped  bool
+		}{
+			{fine, false},
+			{fine + over, true},
+			{fine + over + other, true},
+			{"", false},
+			{fine + over + other, true},
+			{fine, false},
+			{fine + over + "{", false},
+			{fine + over, true},
+		} {
+			response.Store(&step.response)
+			time.Sleep(10 * time.Second)
+			require.Equal(t, step.dropped, strings.HasPrefix(w.Active()[0].LastError, "dropped 1 series"), "step %d", i)
+		}
+		w.stop()
+	})
+}
+
 // For this node's own push port only up and scrape_* are stored.
 func TestOwn(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
