@@ -31,6 +31,7 @@ type queue struct {
 		sync.Mutex
 		open          *batch   // nil if there is none
 		closed, later []*batch // closed includes those that are being written
+		spare         *batch   // an empty batch for the next open one; may be nil
 		bytes         int64    // of closed and later
 		samples       int
 		lost          int // number of dropped samples that were not logged yet
@@ -84,12 +85,36 @@ const (
 
 var batches = sync.Pool{New: func() any { return &batch{targets: map[uint64]struct{}{}} }}
 
+// newBatchLocked returns an empty batch.
+func (q *queue) newBatchLocked() *batch {
+	b := q.mu.spare
+	if b == nil {
+		return batches.Get().(*batch)
+	}
+	q.mu.spare = nil
+	return b
+}
+
+// recycleLocked empties a batch for reuse. Usually only one batch is in use at a time. The queue keeps that one itself, since
+// the pool would end up with one for each core. It is never freed, so it must not be much larger than a full batch.
+func (q *queue) recycleLocked(b *batch) {
+	b.Reset()
+	clear(b.targets)
+	b.ends = false
+
+	if q.mu.spare == nil && b.Cap() <= 2*mostSamples {
+		q.mu.spare = b
+	} else {
+		batches.Put(b)
+	}
+}
+
 // add calls f to add samples of a target that belong together.
 func (q *queue) add(target uint64, f func(*batch)) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.mu.open == nil {
-		q.mu.open = batches.Get().(*batch)
+		q.mu.open = q.newBatchLocked()
 		wake(q.more)
 	}
 	q.mu.open.targets[target] = struct{}{}
@@ -239,10 +264,7 @@ func (q *queue) finish(b *batch, stored, again bool) {
 	if again {
 		q.appendLocked(&q.mu.later, b)
 	} else {
-		b.Reset()
-		clear(b.targets)
-		b.ends = false
-		batches.Put(b)
+		q.recycleLocked(b)
 	}
 	q.tellLocked()
 }
