@@ -80,7 +80,7 @@ func formats(now int64) []job {
 // headers returns jobs with different headers and parameters of requests.
 func headers() []job {
 	return []job{
-		{"asks", "metrics_path: /asks/deeper\nparams: {module: [x, 'y z'], target: ['http://a/?b=c']}\nscrape_timeout: 1500ms\nenable_compression: false\nhttp_headers: {X-Tenant: {values: [a, b]}, X-Secret: {secrets: [c]}}", text("a 1\n")},
+		{"asks", "metrics_path: /asks/deeper\nparams: {module: [x, 'y z'], target: ['http://a/b=c&d']}\nscrape_timeout: 1500ms\nenable_compression: false\nhttp_headers: {X-Tenant: {values: [a, b]}, X-Secret: {secrets: [c]}}", text("a 1\n")},
 		{"params_by_label", "params: {module: [x]}\nrelabel_configs:\n- {target_label: __param_module, replacement: changed}\n- {target_label: __param_more, replacement: '1 2'}", text("a 1\n")},
 		{"protocols", "scrape_protocols: [PrometheusText0.0.4, PrometheusProto]", text("a 1\n")},
 		{"own_interval", "scrape_interval: 1s\nscrape_timeout: 900ms\nextra_scrape_metrics: true\nsample_limit: 7", text("a 1\n")},
