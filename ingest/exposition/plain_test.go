@@ -49,12 +49,20 @@ func TestLabelsAreForwardedWithoutParsing(t *testing.T) {
 	hasher, long := ingest.NewHasher(), strings.Repeat("x", 200)
 	for _, label := range [][2]string{{"pod", "first"}, {"pod", "second"}, {"id", long}, {long, "long name"}} {
 		set := series.FromStrings("__name__", "m", label[0], label[1])
-		b.Add(&Series{Key: hasher.Sum(set), Labels: set}, 1000, 1)
+		b.Add(SeriesOf(hasher, set), 1000, 1)
+		want = append(want, string(set))
+	}
+
+	shared, sharedSets := podText(0, 3)
+	samples, err := newSharingReader().Read(shared, openMetricsType)
+	require.NoError(t, err)
+	b.AddAll(samples, 1000)
+	for _, set := range sharedSets {
 		want = append(want, string(set))
 	}
 
 	var node forwardingNode
-	_, err := b.Append(t.Context(), &node)
+	_, err = b.Append(t.Context(), &node)
 	require.NoError(t, err)
 	require.Equal(t, want, node.forwarded)
 	require.Equal(t, 2, node.general, "the first series, for which the Writer has no memory yet, and the long name")

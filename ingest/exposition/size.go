@@ -15,6 +15,8 @@ const (
 	indexBytes    = 60  // the entry of a Series in the index
 	metadataBytes = 150 // a line of metadata
 	exemplarBytes = 200
+	// steadyLineBytes is lineBytes once the index is freed.
+	steadyLineBytes = 56
 	// pieceFactor times the length of a line or of a protobuf metric is the most that a parser needs for it.
 	pieceFactor = 32
 	// sizeStep is how much memory is reserved at once. It is also the length from which pieceFactor matters.
@@ -72,12 +74,13 @@ func (s *size) fits(n int) bool {
 	return s.err == nil
 }
 
-// addSample adds a sample of a series, which is nil if it is dropped.
+// addSample adds a sample of a series, which is nil if it is dropped. Shared labels count in full: they may all be distinct,
+// and the write path expands them.
 func (s *size) addSample(of *Series) bool {
 	if of == nil {
 		return s.add(lineBytes)
 	}
-	return s.add(lineBytes + seriesBytes + indexBytes + len(of.Labels))
+	return s.add(lineBytes + seriesBytes + indexBytes + of.labelBytes())
 }
 
 // histogramBytes returns the memory of a native histogram. Either h or fh is nil.
@@ -93,10 +96,10 @@ func histogramBytes(h *histogram.Histogram, fh *histogram.FloatHistogram) int {
 
 // steadyBytes returns the memory of a Reader that has freed its index.
 func (r *Reader) steadyBytes() int {
-	n := r.size.base + len(r.text.bytes) + lineBytes/2*len(r.text.lines)
+	n := r.size.base + len(r.text.comments) + steadyLineBytes*len(r.text.lines) + r.dictionary.table.bytes()
 	for _, list := range [][]*Series{r.series, r.native} {
 		for _, s := range list {
-			n += seriesBytes + len(s.Labels)
+			n += seriesBytes + len(s.labels)
 		}
 	}
 	for _, m := range r.Metadata() {
@@ -112,7 +115,7 @@ func (r *Reader) steadyBytes() int {
 // sources, and save little work.
 func (r *Reader) dropPaddedText() {
 	const maxBytesPerSample = 2 << 10
-	if r.size.reserve != nil && len(r.text.bytes) > maxScratch+maxBytesPerSample*len(r.text.lines) {
+	if r.size.reserve != nil && len(r.text.comments) > maxScratch+maxBytesPerSample*len(r.text.lines) {
 		r.text, r.spare, r.known = text{}, text{}, index{}
 		r.size.kept = r.steadyBytes()
 	}

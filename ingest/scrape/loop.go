@@ -160,7 +160,7 @@ func (s *Scraper) dropOutOfOrder(v visit, samples *exposition.Samples) {
 		v.warned = time.Now()
 		s.opts.Logger.Warn("Dropping out-of-order samples: the target has exposed newer timestamps for their series. "+
 			"Check whether metric_relabel_configs drop a label that tells series apart",
-			"scrape_pool", v.plan.target.Config.JobName, "target", v.plan.target, "samples", dropped, "series", example.Labels.String())
+			"scrape_pool", v.plan.target.Config.JobName, "target", v.plan.target, "samples", dropped, "series", example.Labels().String())
 	}
 }
 
@@ -202,6 +202,10 @@ func (s *Scraper) read(ctx context.Context, v visit, reader *exposition.Reader) 
 	o.exposed, o.kept, o.added = o.samples.Exposed, o.samples.Kept, o.samples.Added
 	s.metrics.samples.Add(float64(o.kept))
 	s.metrics.duplicates.Add(float64(o.samples.Duplicates))
+	if o.err == nil { // A target that is refused for its size must not keep memory.
+		answer.expectAgain()
+		text.expectAgain()
+	}
 	return o
 }
 
