@@ -3,6 +3,7 @@ package frame
 import (
 	"encoding/binary"
 	"math"
+	"slices"
 
 	"github.com/prometheus/prometheus/model/histogram"
 
@@ -35,6 +36,13 @@ func appendSeries(b []byte, defs []SeriesDef) []byte {
 		b = appendDelta(b, int64(d.Ref-last))
 		last = d.Ref
 	}
+
+	// Growing step by step would leave four times the size of the labels as garbage.
+	size := 0
+	for _, d := range defs {
+		size += binary.MaxVarintLen32 + len(d.Labels)
+	}
+	b = slices.Grow(b, size)
 	for _, d := range defs {
 		b = appendBytes(b, d.Labels)
 	}
