@@ -96,6 +96,7 @@ func (b *batch) addToList(p *page, j uint32, s series.Sample) {
 		if b.replaces(s, sd.late[at]) {
 			b.tally.lateBytes += int64(s.HistogramBytes() - sd.late[at].HistogramBytes())
 			sd.late[at] = owned(s)
+			b.changed(s.T)
 		}
 		return
 	}
@@ -116,9 +117,6 @@ func (b *batch) replaces(s, old series.Sample) bool {
 		return false
 	}
 	b.tally.conflicts++
-	if order > 0 {
-		b.changed(s.T)
-	}
 	return order > 0
 }
 
