@@ -132,10 +132,8 @@ func loadClusters(ctx context.Context, running []*members, rec *recording, resul
 	if err != nil {
 		return err
 	}
-	select {
-	case <-ctx.Done():
+	if !pause(ctx, idleFor) {
 		return ctx.Err()
-	case <-time.After(idleFor):
 	}
 	rested, err := readAll(ctx, running)
 	if err != nil {

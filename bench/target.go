@@ -149,10 +149,8 @@ func (s *server) quiet(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !pause(ctx, watched) {
 			return ctx.Err()
-		case <-time.After(watched):
 		}
 		before := last
 		if last, err = s.usage(); err == nil && last.cpu-before.cpu < watched/50 {
